@@ -5,7 +5,7 @@
  *   node_modules/.bin/node bench/state.ts [keys …]      default: 100000 1000000
  */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EngineReader, StateMachine } from "../node/src/mvcc/index.ts";
@@ -135,14 +135,10 @@ if (run !== undefined && path !== undefined) {
 } else {
   const sizes = process.argv.slice(2).map(Number);
   for (const keys of sizes.length > 0 ? sizes : [100_000, 1_000_000]) {
-    const directory = mkdtempSync(join(tmpdir(), "kvcluster-bench-state-"));
-    try {
-      for (const name of Object.keys(phases)) {
-        const args = ["--expose-gc", import.meta.filename, name, directory, String(keys)];
-        spawnSync(process.execPath, args, { stdio: "inherit" });
-      }
-    } finally {
-      rmSync(directory, { recursive: true });
+    using temporary = mkdtempDisposableSync(join(tmpdir(), "kvcluster-bench-state-"));
+    for (const name of Object.keys(phases)) {
+      const args = ["--expose-gc", import.meta.filename, name, temporary.path, String(keys)];
+      spawnSync(process.execPath, args, { stdio: "inherit" });
     }
   }
 }

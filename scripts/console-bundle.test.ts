@@ -1,17 +1,16 @@
 /** Tests how much of the console a browser loads before it shows the first page. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { makeDirectory } from "../tests/temporary-directory.test-kit.ts";
 import { bundleConsole } from "./console-bundle.ts";
 
 const FIRST_LOAD_BYTES_MAX = 250_000;
 
 test("the console's first load stays below 250 KB, and its build is reproducible", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-console-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const { sizes } = await bundleConsole(directory);
   const page = gunzipSync(readFileSync(join(directory, "index.html"))).toString();
   const named = [...page.matchAll(/\/console\/files\/([^"]+)/g)].map(([, name = ""]) => name);

@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
+import { makeDirectory } from "../tests/temporary-directory.test-kit.ts";
 import { krewManifest, packPlugin } from "./krew.ts";
 
 test("the krew manifest lists kubectl-kv for each platform, and the archives are reproducible", (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kv-krew-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const executable = join(directory, "kv-linux-x64");
   writeFileSync(executable, "#!/bin/sh\necho kv\n");
   const archive = packPlugin(executable, "linux-x64");

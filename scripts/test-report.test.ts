@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { run, test } from "node:test";
@@ -7,23 +7,19 @@ import { type Report, repeatFailures, report, slowestFiles, totalsLine } from ".
 
 /** Runs files with these contents as the real runner would, and returns totals and output. */
 async function runFiles(contents: readonly string[]): Promise<{ totals: Report; text: string }> {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-report-"));
+  using temporary = mkdtempDisposableSync(join(tmpdir(), "kvcluster-report-"));
   const files = contents.map((content, i) => {
-    const path = join(directory, `case-${i}.test.mjs`);
+    const path = join(temporary.path, `case-${i}.test.mjs`);
     writeFileSync(path, `import { after, describe, test } from "node:test";\n${content}\n`);
     return path;
   });
   let text = "";
   const out = { write: (chunk: string) => (text += chunk) };
-  try {
-    // Unset this variable, because node:test refuses to run files from inside another test.
-    delete process.env["NODE_TEST_CONTEXT"];
-    const only = files.length === 1 ? files[0] : undefined;
-    const totals = await report(run({ files }), { root: directory, out, only });
-    return { totals, text };
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  // Unset this variable, because node:test refuses to run files from inside another test.
+  delete process.env["NODE_TEST_CONTEXT"];
+  const only = files.length === 1 ? files[0] : undefined;
+  const totals = await report(run({ files }), { root: temporary.path, out, only });
+  return { totals, text };
 }
 
 test("passes, failures and skips are counted once, however deeply they are nested", async () => {

@@ -2,6 +2,7 @@
 import type { NodeId } from "../../node/src/raft/index.ts";
 import type { ReplicaOptions, SealingKeys } from "../../node/src/replica/index.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "../../node/src/storage/options.ts";
+import { splitmix } from "../../tests/simulation/random.test-kit.ts";
 
 export interface Model {
   readonly nodes: number;
@@ -39,11 +40,6 @@ export const STORAGE: StorageOptions = {
 
 /** Returns a deterministic splitmix generator of random numbers in [0, 1). */
 export function seeded(seed: number): () => number {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x9e3779b9) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 16), 0x21f0aaad);
-    mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
-    return ((mixed ^ (mixed >>> 15)) >>> 0) / 2 ** 32;
-  };
+  const next = splitmix(seed);
+  return () => next() / 2 ** 32;
 }

@@ -12,7 +12,8 @@ import {
   startBackend,
 } from "../../client/testing/http/backend.ts";
 import { noHistory } from "../../node/testing/service/history.ts";
-import { kv, makeDirectory } from "../testing/cli.ts";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
+import { kv } from "../testing/cli.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { overview } from "./overview.ts";
 import { createProgram } from "./program.ts";

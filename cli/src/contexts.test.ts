@@ -3,7 +3,8 @@ import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { reject, startBackend } from "../../client/testing/http/backend.ts";
-import { kv, makeDirectory } from "../testing/cli.ts";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
+import { kv } from "../testing/cli.ts";
 import { exitCodes } from "./exit-codes.ts";
 
 const notFound = reject("KEY_NOT_FOUND", { status: 404, retryable: false });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { startBackend } from "../../client/testing/http/backend.ts";
 import { bundle } from "../../scripts/bundle.ts";
-import { makeDirectory } from "../testing/cli.ts";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 
 /** Maximum size of the code that `kv get` may load. */
 const GET_BYTES_MAX = 935_000;

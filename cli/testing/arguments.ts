@@ -4,8 +4,9 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Slot, usableArguments, vary } from "../../client/testing/slots.ts";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 import { exitCodes } from "../src/exit-codes.ts";
-import { kv, makeDirectory } from "./cli.ts";
+import { kv } from "./cli.ts";
 
 /** An argument with invalid UTF-8, after Node has replaced the invalid bytes. */
 const NOT_UTF8 = "a\ufffd";

@@ -1,9 +1,7 @@
 /** Runs `kv` in this process, with streams and an environment of its own. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
-import { after } from "node:test";
 import { runCli } from "../src/program.ts";
 
 class Collected extends Writable {
@@ -66,10 +64,4 @@ export async function kv(
   });
   const bytes = Buffer.concat(stdout.chunks);
   return { code, bytes, out: bytes.toString(), err: Buffer.concat(stderr.chunks).toString() };
-}
-
-export function makeDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kv-cli-"));
-  after(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
 }

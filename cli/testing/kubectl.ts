@@ -1,8 +1,9 @@
 /** A fake `kubectl` program with scripted responses, and a way to run `kubectl kv` with it. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 import { runPlugin } from "../src/kubectl/plugin.ts";
-import { type Given, kv, makeDirectory, type Ran } from "./cli.ts";
+import { type Given, kv, type Ran } from "./cli.ts";
 
 export interface Response {
   readonly out?: unknown;

@@ -1,19 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import jwt from "jsonwebtoken";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 import { reject, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import { createTokenSource, readSecret } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
-
-function makeDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kv-credentials-"));
-  after(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
 
 function isCredentials(error: unknown): boolean {
   return error instanceof KVClientError && error.code === "CREDENTIALS";
@@ -46,8 +40,7 @@ test("a call that is rejected with a rotated token is sent again with the new on
       response.end('{"revision":1,"created":true}');
     }
   };
-  const client = new KVStoreClient({ endpoints: backend.url, auth: { tokenFile: file } });
-  after(() => client.close());
+  await using client = new KVStoreClient({ endpoints: backend.url, auth: { tokenFile: file } });
   assert.equal((await client.set("k", "v")).revision, 1);
   assert.deepEqual(seen, ["Bearer old", "Bearer newer"]);
 });
@@ -57,8 +50,7 @@ test("a token that is rejected again after one retry fails the call", async () =
   writeFileSync(file, "bad");
   const backend = await startBackend("a");
   backend.behaviour = reject("TOKEN_INVALID", { status: 401, retryable: false });
-  const client = new KVStoreClient({ endpoints: backend.url, auth: { tokenFile: file } });
-  after(() => client.close());
+  await using client = new KVStoreClient({ endpoints: backend.url, auth: { tokenFile: file } });
   await assert.rejects(client.set("k", "v"), { code: "TOKEN_INVALID", status: 401 });
   assert.equal(backend.received.length, 2);
 });
@@ -66,8 +58,7 @@ test("a token that is rejected again after one retry fails the call", async () =
 test("a fixed token isn't retried after it's rejected", async () => {
   const backend = await startBackend("a");
   backend.behaviour = reject("TOKEN_INVALID", { status: 401, retryable: false });
-  const client = new KVStoreClient({ endpoints: backend.url, auth: { token: "t" } });
-  after(() => client.close());
+  await using client = new KVStoreClient({ endpoints: backend.url, auth: { token: "t" } });
   await assert.rejects(client.set("k", "v"), { code: "TOKEN_INVALID" });
   assert.equal(backend.received.length, 1);
 });

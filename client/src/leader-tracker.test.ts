@@ -1,6 +1,6 @@
 /** Tests which node gets the writes while leaders freeze and recover. */
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { type Backend, startBackend, until } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 
@@ -14,8 +14,7 @@ test("a node that is about to stop gets no more writes", async () => {
   a.behaviour = putResponse;
   b.behaviour = putResponse;
   const limits = { timeoutMs: 60_000, leaderRefreshMs: 600_000 };
-  const client = new KVStoreClient({ endpoints: [a.url, b.url], limits });
-  after(() => client.close());
+  await using client = new KVStoreClient({ endpoints: [a.url, b.url], limits });
   await until("writes go to the leader", async () => {
     await client.set("k", "v");
     return client.endpoints()[0]?.isLeader === true;
@@ -43,8 +42,7 @@ test("a leader that freezes gets no more writes, until it responds again", async
     node.leader = { name: "a", clientAddress: a.url };
   }
   const limits = { timeoutMs: 60_000, leaderRefreshMs: 1_000 };
-  const client = new KVStoreClient({ endpoints: [a.url, b.url], limits });
-  after(() => client.close());
+  await using client = new KVStoreClient({ endpoints: [a.url, b.url], limits });
   const isLeaderUsed = async (): Promise<boolean> => {
     const before = a.received.length;
     for (let i = 0; i < 10; i += 1) await client.set("k", "v");

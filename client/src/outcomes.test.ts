@@ -1,10 +1,10 @@
 /** Writes whose outcome the client doesn't know at first, or never learns. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 import { breakOff, failure, open } from "../testing/client.ts";
 import { type Behaviour, reject, startBackend } from "../testing/http/backend.ts";
 import type { KVStoreClient } from "./client.ts";
@@ -91,8 +91,7 @@ test("after a write's response is lost, a rejected retry means an unknown outcom
 });
 
 test("a write's outcome stays unknown if the credentials disappear after it was sent", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kv-token-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const secretFile = join(directory, "secret");
   writeFileSync(secretFile, "s".repeat(32));
   const node = await startBackend("a");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { reject, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import { textOf } from "./encoding.ts";
@@ -25,8 +25,7 @@ test("write conditions are sent as the conditional headers of RFC 9110", () => {
 
 test("a compare-and-set can't succeed on a different cluster than the one from which the client read the revision", async () => {
   const backend = await startBackend("a");
-  const client = new KVStoreClient({ endpoints: backend.url });
-  after(() => client.close());
+  await using client = new KVStoreClient({ endpoints: backend.url });
   const conditions: unknown[] = [];
   const become = (etag: string): void => {
     backend.behaviour = (request, response, body) => {
@@ -113,13 +112,10 @@ test("a list goes through its pages, in order, and stops at its limit", async ()
     const prefixes = query.has("delimiter") ? { prefixes: [{ key: "a/" }] } : {};
     response.end(JSON.stringify({ revision: 4, items, ...prefixes, ...next }));
   };
-  const client = new KVStoreClient({ endpoints: backend.url });
-  after(() => client.close());
-  const listed: string[] = [];
-  for await (const entry of client.list({ prefix: "k" })) listed.push(entry.keyText());
+  await using client = new KVStoreClient({ endpoints: backend.url });
+  const listed = await Array.fromAsync(client.list({ prefix: "k" }), (entry) => entry.keyText());
   assert.deepEqual(listed, keys);
-  const limited: string[] = [];
-  for await (const entry of client.list({ limit: 5 })) limited.push(entry.text());
+  const limited = await Array.fromAsync(client.list({ limit: 5 }), (entry) => entry.text());
   assert.deepEqual(limited, ["0", "1", "2", "3", "4"]);
   const before = backend.received.length;
   for await (const page of client.pages({})) {

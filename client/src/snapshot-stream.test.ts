@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { encodeBackupEnd } from "@kvcluster/protocol";
-import { kv, makeDirectory } from "../../cli/testing/cli.ts";
+import { kv } from "../../cli/testing/cli.ts";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 import { failure, open } from "../testing/client.ts";
 import {
   type Backend,

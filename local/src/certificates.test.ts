@@ -1,17 +1,16 @@
 /** Tests how the certificates of a local cluster's nodes are reused across starts. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 import { peerCertificateFiles, renewPeerCertificates } from "./certificates.ts";
 
 const DAY_MS = 86_400_000;
 
 test("certificates are kept, unless the clock was ahead when they were made", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-peers-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const secrets = {
     peerCa: join(directory, "ca.pem"),
     peerCertificates: join(directory, "peers"),

@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 
 const chart = join(import.meta.dirname, "../../charts/kvcluster-operator");
 const program = readFileSync(join(chart, "files/check-installation.ts"), "utf8");
-const directory = mkdtempSync(join(tmpdir(), "kvcluster-check-"));
+const directory = makeDirectory();
 const tokenFile = join(directory, "token");
 
 /** The requests that the fake servers received, each as `METHOD path authorization`. */
@@ -28,10 +28,7 @@ before(async () => {
   await once(server, "listening");
 });
 
-after(() => {
-  server.close();
-  rmSync(directory, { recursive: true });
-});
+after(() => server.close());
 
 /** Runs the check script as its pod does, but with only one attempt. */
 async function check(watchNamespaces: string): Promise<{ code: number; said: string }> {

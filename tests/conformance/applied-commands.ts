@@ -7,28 +7,18 @@ import { loadKeyRing, ValueCipher } from "../../node/src/crypto/index.ts";
 import { type Command, decodeCommand, type KvRecord } from "../../node/src/kv/index.ts";
 import { StateMachine } from "../../node/src/mvcc/state-machine.ts";
 import type { Entry } from "../../node/src/raft/index.ts";
-import { readMember } from "../../node/src/storage/data-dir/member-files.ts";
-import { realFiles } from "../../node/src/storage/files.ts";
 import { entriesIn } from "../../node/src/storage/log/entry-block.ts";
-import { SegmentedLog } from "../../node/src/storage/log/log.ts";
 import { MemoryEngine } from "../../node/testing/mvcc/memory-engine.ts";
 import { readerOf } from "../../node/testing/mvcc/state.ts";
 import type { TestNode } from "../integration/harness/node.test-kit.ts";
+import { openLog } from "../integration/harness/stopped-log.test-kit.ts";
 import { Model } from "../simulation/checks/model.test-kit.ts";
 
 /** etcd's robustness model stores values longer than this as hashes. */
 const VALUE_LENGTH_MAX = 19;
 
 function readLog({ dataDir }: TestNode): readonly Entry[] {
-  const member = `${dataDir}/member`;
-  const log = SegmentedLog.open(realFiles, `${member}/log`, {
-    clusterId: readMember(realFiles, member).identity.clusterId,
-    segmentBytes: 2 ** 26,
-    zeroFillBytes: 2 ** 20,
-    tailBytesMax: 0,
-    random: Math.random,
-    onNotice: () => undefined,
-  });
+  const log = openLog(dataDir);
   assert.equal(log.baseIndex, 0, "the log has been trimmed");
   const entries = [...entriesIn(log.read(1, log.lastIndex, Number.POSITIVE_INFINITY))];
   log.close();

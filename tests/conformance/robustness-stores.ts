@@ -3,7 +3,6 @@
  * and whose validators check that the history is linearizable. The Go program calls this server to
  * create stores, inject faults, and get the applied commands at the end.
  */
-import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import { setTimeout } from "node:timers/promises";
 import { seed } from "../budget.test-kit.ts";
@@ -12,6 +11,7 @@ import { ConstantMoves } from "../integration/harness/constant-moves.test-kit.ts
 import type { TestNode } from "../integration/harness/node.test-kit.ts";
 import { ShardedStore } from "../integration/harness/sharded-store.test-kit.ts";
 import { FaultNetwork } from "../integration/linearizability/fault-network.test-kit.ts";
+import { listenOn } from "../listen.test-kit.ts";
 import { Random } from "../simulation/random.test-kit.ts";
 import { readAppliedCommands, readShardedCommands } from "./applied-commands.ts";
 import { tokenFor } from "./stores.ts";
@@ -30,8 +30,7 @@ type Fault = (
 const kill: Fault = async ({ cluster }, node) => {
   await node.kill();
   await setTimeout(FAULT_MS);
-  node.start();
-  await cluster.isReady(node);
+  await cluster.start(node);
 };
 
 const pause: Fault = async ({ cluster }, node) => {
@@ -133,11 +132,7 @@ export class RobustnessStores {
 
   /** Starts the server that provides stores. @returns its URL */
   async listen(): Promise<string> {
-    this.#server.listen(0, "127.0.0.1");
-    await once(this.#server, "listening");
-    const address = this.#server.address();
-    if (address === null || typeof address === "string") throw new Error("no port was bound");
-    return `http://127.0.0.1:${address.port}`;
+    return `http://127.0.0.1:${await listenOn(this.#server)}`;
   }
 
   async close(): Promise<void> {

@@ -2,10 +2,9 @@
  * Gives each test a new store of three nodes. None is formed in advance: that would take processor
  * time from the running test.
  */
-import { once } from "node:events";
 import { createServer, type Server } from "node:http";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { TestCluster } from "../integration/harness/cluster.test-kit.ts";
+import { listenOn } from "../listen.test-kit.ts";
 import { type Result, type Run, runTests } from "./go-tests.ts";
 
 export async function formOne(): Promise<TestCluster> {
@@ -19,9 +18,8 @@ export function endpointsOf({ nodes }: TestCluster): readonly string[] {
 }
 
 export async function tokenFor(cluster: TestCluster): Promise<string> {
-  const secret = await readSecret(cluster.secrets.tokenSecret);
   const grants = [{ prefix: "", verbs: ["read", "write", "admin"] as const }];
-  return mintToken({ secret, subject: "conformance", ttlSeconds: 36_000, grants });
+  return cluster.token("conformance", grants, 36_000);
 }
 
 class NewStores {
@@ -45,11 +43,7 @@ class NewStores {
 
   /** Starts the server that creates stores. @returns its URL */
   async listen(): Promise<string> {
-    this.#server.listen(0, "127.0.0.1");
-    await once(this.#server, "listening");
-    const address = this.#server.address();
-    if (address === null || typeof address === "string") throw new Error("no port was bound");
-    return `http://127.0.0.1:${address.port}/`;
+    return `http://127.0.0.1:${await listenOn(this.#server)}/`;
   }
 
   async close(): Promise<void> {

@@ -4,7 +4,8 @@
  * others.
  */
 
-function splitmix(seed: number): () => number {
+/** Returns a splitmix32 generator of unsigned 32-bit integers. */
+export function splitmix(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x9e3779b9) >>> 0;

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { Entry } from "@kvcluster/client";
-import { makeDirectory } from "../../testing/cli.ts";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
 import { PlanFile } from "./plan-file.ts";
 import { type Mode, planPrefix } from "./prefix-plan.ts";
 

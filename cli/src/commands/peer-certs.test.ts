@@ -3,7 +3,8 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { copyFileSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { kv, makeDirectory } from "../../testing/cli.ts";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
+import { kv } from "../../testing/cli.ts";
 
 const DAY_MS = 86_400_000;
 

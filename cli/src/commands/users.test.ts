@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { kv, makeDirectory } from "../../testing/cli.ts";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
+import { kv } from "../../testing/cli.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { readPolicies } from "./policies-file.ts";
 

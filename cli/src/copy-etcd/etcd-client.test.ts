@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { constants, createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type TestContext, test } from "node:test";
 import { createCa, issueCertificate, validForDays } from "@kvcluster/certificates";
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "@kvcluster/protocol/etcd";
+import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { EtcdClient, type EtcdClientOptions } from "./etcd-client.ts";
 
 const ca = await createCa("test", validForDays(1));
@@ -24,9 +24,8 @@ async function serve(t: TestContext, host: string, onCall = respond): Promise<nu
   server.on("stream", (stream: ServerHttp2Stream) =>
     onCall(stream.on("error", () => undefined).resume()),
   );
-  await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => void server.close());
-  return Object(server.address()).port;
+  return listenOn(server);
 }
 
 function open(t: TestContext, endpoint: string, more: Partial<EtcdClientOptions> = {}): EtcdClient {

@@ -44,8 +44,7 @@ test("stores are compared key by key: names, values and leases", async () => {
     entry("f"),
     entry("g"),
   );
-  const found: string[] = [];
-  for await (const compared of pairKeys(source, target)) found.push(describe(compared));
+  const found = await Array.fromAsync(pairKeys(source, target), (compared) => describe(compared));
   const expected = ["missing a", "same b", "different c", "different d", "additional e", "same f"];
   assert.deepEqual(found, [...expected, "additional g"]);
 });

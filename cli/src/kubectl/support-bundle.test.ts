@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startBackend } from "../../../client/testing/http/backend.ts";
-import { makeDirectory } from "../../testing/cli.ts";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
 import { fakeKubectl, responsesFor, secret } from "../../testing/kubectl.ts";
 import { redactObject, redactText } from "./redaction.ts";
 

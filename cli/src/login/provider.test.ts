@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { signIn } from "./provider.ts";
 
 test("kv login retries without a default OAuth scope that is denied, but keeps scopes that the user chose", async (t) => {
@@ -21,9 +20,9 @@ test("kv login retries without a default OAuth scope that is denied, but keeps s
     if (scope.includes("groups")) return send(400, { error: "invalid_scope" });
     send(200, { device_code: "d", user_code: "u", verification_uri: issuer, expires_in: 60 });
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  const port = await listenOn(server);
   t.after(() => server.close());
-  const issuer: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const issuer: string = `http://127.0.0.1:${port}`;
   const show = () => Promise.reject(new Error("got a code"));
 
   await assert.rejects(signIn({ issuer, clientId: "kv" }, show, t.signal), /got a code/);

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { type Backend, reject, startBackend, until } from "../../../client/testing/http/backend.ts";
-import { kv, makeDirectory } from "../../testing/cli.ts";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
+import { kv } from "../../testing/cli.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { runCli } from "../program.ts";
 

@@ -3,8 +3,10 @@
  * and can reject them, stall, drop the connection or die in the middle of a request.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
+import type { Socket } from "node:net";
+import { buffer } from "node:stream/consumers";
 import { after } from "node:test";
+import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 
 export type Behaviour = (request: IncomingMessage, response: ServerResponse, body: Buffer) => void;
@@ -71,20 +73,6 @@ function respondToCheck(backend: Backend, response: ServerResponse): void {
   );
 }
 
-async function readBody(request: IncomingMessage): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of request) chunks.push(chunk);
-  return Buffer.concat(chunks);
-}
-
-export async function listenOn(server: Server, port = 0): Promise<number> {
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(port, "127.0.0.1", resolve);
-  });
-  return (server.address() as AddressInfo).port;
-}
-
 /**
  * Starts a backend, which is closed when the test ends. The test runs on the loop clock from here
  * on, so that its deadlines don't depend on the speed of the machine.
@@ -99,7 +87,7 @@ export async function startBackend(name: string, port = 0): Promise<Backend> {
       respondToCheck(backend, response);
       return;
     }
-    readBody(request).then(
+    buffer(request).then(
       (body) => {
         backend.received.push(`${request.method} ${request.url}`);
         for (const { count, resolve } of waiting) if (backend.received.length >= count) resolve();

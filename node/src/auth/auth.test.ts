@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { bytes } from "../../testing/api/grpc/requests.ts";
 import {
   goodClaims,
   ISSUER,
@@ -20,10 +21,6 @@ import type { Permission } from "../service/authorization.ts";
 import { type Auth, openAuth } from "./auth.ts";
 import { AuthConfigurationError, FAILURE_LINES_MAX } from "./failures.ts";
 import { RECENT_HEADERS_MS } from "./tokens/token-cache.ts";
-
-function bytes(text: string): Uint8Array {
-  return Buffer.from(text);
-}
 
 interface Opened extends Disposable {
   readonly auth: Auth;

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { createServer, type RequestListener } from "node:http";
+import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
+import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { DownloadError, type DownloadOptions, download } from "./download.ts";
 
 const FILE = Buffer.alloc(300_000, "0123456789");
@@ -11,11 +13,9 @@ async function withServer(
   body: (address: string) => Promise<void>,
 ): Promise<void> {
   const server = createServer(listener);
-  await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
-  const address = server.address();
-  assert.ok(typeof address === "object" && address !== null);
+  const port = await listenOn(server);
   try {
-    await body(`http://127.0.0.1:${address.port}/a.kvsnap?signature=secret`);
+    await body(`http://127.0.0.1:${port}/a.kvsnap?signature=secret`);
   } finally {
     server.closeAllConnections();
     server.close();
@@ -23,9 +23,7 @@ async function withServer(
 }
 
 async function read(address: string, options: Partial<DownloadOptions> = {}): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of download(address, { ...OPTIONS, ...options })) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  return buffer(download(address, { ...OPTIONS, ...options }));
 }
 
 test("an interrupted download is resumed, whether or not the server supports HTTP Range requests", async () => {

@@ -4,7 +4,6 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -12,24 +11,15 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
+import { bytes, key, rejects } from "../../testing/crypto/crypto.ts";
 import type { SealingKey } from "../kv/index.ts";
-import { CryptoError, type CryptoErrorCode } from "./crypto-error.ts";
+import type { CryptoErrorCode } from "./crypto-error.ts";
 import { Encryption } from "./encryption.ts";
 import { keyIdOf } from "./value-cipher.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
-
-function bytes(text: string): Uint8Array {
-  return new TextEncoder().encode(text);
-}
-
-function key(seed: number): string {
-  return Buffer.from(Array.from({ length: 32 }, (_, at) => (seed * 31 + at * 7) & 0xff)).toString(
-    "base64",
-  );
-}
 
 interface Fixture {
   readonly directory: string;
@@ -39,8 +29,7 @@ interface Fixture {
 }
 
 function makeFixture(t: TestContext): Fixture {
-  const directory = mkdtempSync(join(tmpdir(), "kv-encryption-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = makeDirectory(t);
   return {
     directory,
     ring: join(directory, "ring"),
@@ -84,15 +73,6 @@ function start(
   });
   encryption.use(sealingKey ?? encryption.active());
   return Object.assign(encryption, { timers: () => timers });
-}
-
-function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): void {
-  assert.throws(act, (error: unknown) => {
-    assert.ok(error instanceof CryptoError, String(error));
-    assert.equal(error.code, code);
-    assert.match(error.message, message);
-    return true;
-  });
 }
 
 test("an encryption key's ID is recorded on disk at startup, before the key encrypts anything", (t) => {

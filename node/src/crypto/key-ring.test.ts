@@ -1,16 +1,8 @@
 import assert from "node:assert/strict";
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
 import { CryptoError, type CryptoErrorCode } from "./crypto-error.ts";
 import { generateKeyRing, loadKeyRing, missingKeys, parseKeyRing } from "./key-ring.ts";
 import { createPrivateFile } from "./private-file.ts";
@@ -18,12 +10,6 @@ import { createPrivateFile } from "./private-file.ts";
 const KEY_1 = Buffer.from(Array.from({ length: 32 }, (_, at) => at + 1)).toString("base64");
 const KEY_2 = Buffer.from(Array.from({ length: 32 }, (_, at) => at + 2)).toString("base64");
 const good = { version: 1, id: "ring-1", active: "k1", keys: { k1: KEY_1, k2: KEY_2 } };
-
-function directory(t: TestContext): string {
-  const path = mkdtempSync(join(tmpdir(), "kv-key-ring-"));
-  t.after(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
 
 function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): void {
   assert.throws(act, (error: unknown) => {
@@ -105,7 +91,7 @@ test("the error for a key ring with bad syntax gives the line number, but none o
 
 test("a generated key ring is valid and different each time, and its file is private", (t) => {
   assert.notEqual(generateKeyRing(), generateKeyRing());
-  const path = join(directory(t), "ring.json");
+  const path = join(makeDirectory(t), "ring.json");
   createPrivateFile(path, generateKeyRing());
   assert.equal(statSync(path).mode & 0o777, 0o600);
   const { ring } = loadKeyRing(path);
@@ -117,7 +103,7 @@ test("a generated key ring is valid and different each time, and its file is pri
 });
 
 test("a key ring that others can read or change is rejected, with the command to fix it", (t) => {
-  const path = join(directory(t), "ring.json");
+  const path = join(makeDirectory(t), "ring.json");
   createPrivateFile(path, generateKeyRing());
   for (const mode of [0o640, 0o620, 0o604, 0o644, 0o610, 0o666, 0o777]) {
     chmodSync(path, mode);
@@ -132,7 +118,7 @@ test("a key ring that others can read or change is rejected, with the command to
 });
 
 test("a key ring path that is missing, not a file or too large is rejected", (t) => {
-  const path = directory(t);
+  const path = makeDirectory(t);
   rejects(() => loadKeyRing(join(path, "none")), "KEY_RING_UNREADABLE", /ENOENT/);
   const sub = join(path, "sub");
   mkdirSync(sub);

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { stringify } from "yaml";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
 import { generateKeyRing, type KeyRing, loadSavedKeyRing } from "./key-ring.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
 
 test("a saved key ring is read from a plain file, a Secret, or a list of Secrets", (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kv-saved-ring-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const load = (text: string): KeyRing => {
     writeFileSync(join(directory, "saved"), text, { mode: 0o644 });
     return loadSavedKeyRing(join(directory, "saved"), new WrappedKeys(null));

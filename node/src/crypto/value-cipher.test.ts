@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CryptoError, type CryptoErrorCode } from "./crypto-error.ts";
+import { bytes, key, rejects } from "../../testing/crypto/crypto.ts";
+import { CryptoError } from "./crypto-error.ts";
 import { generateKeyRing, type KeyRing, parseKeyRing } from "./key-ring.ts";
 import { keyIdOf, ValueCipher } from "./value-cipher.ts";
-
-function bytes(text: string): Uint8Array {
-  return new TextEncoder().encode(text);
-}
 
 function newRing(): KeyRing {
   return parseKeyRing(generateKeyRing(), "test");
@@ -16,21 +13,6 @@ function ringOf(active: string, keys: Record<string, number>, id = "ring-1"): Ke
   const encoded = Object.entries(keys).map(([name, seed]) => [name, key(seed)]);
   const content = { version: 1, id, active, keys: Object.fromEntries(encoded) };
   return parseKeyRing(JSON.stringify(content), "test");
-}
-
-function key(seed: number): string {
-  return Buffer.from(Array.from({ length: 32 }, (_, at) => (seed * 31 + at * 7) & 0xff)).toString(
-    "base64",
-  );
-}
-
-function rejects(act: () => unknown, code: CryptoErrorCode, message?: RegExp): void {
-  assert.throws(act, (error: unknown) => {
-    assert.ok(error instanceof CryptoError, String(error));
-    assert.equal(error.code, code);
-    if (message !== undefined) assert.match(error.message, message);
-    return true;
-  });
 }
 
 test("values of all sizes decrypt to the original plaintext", () => {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
+import { bytes } from "../../testing/crypto/crypto.ts";
 import { TestKms } from "../../testing/crypto/kms-plugin.ts";
 import type { CryptoErrorCode } from "./crypto-error.ts";
 import type { Encryption } from "./encryption.ts";
@@ -12,10 +13,6 @@ import { KmsPlugin } from "./kms-plugin.ts";
 import { createPrivateFile } from "./private-file.ts";
 import { type KeyRingDocument, wrapKeyRing } from "./wrap-key-ring.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
-
-function text(value: string): Uint8Array {
-  return new TextEncoder().encode(value);
-}
 
 interface Fixture {
   readonly kms: TestKms;
@@ -28,8 +25,7 @@ interface Fixture {
 }
 
 async function makeFixture(t: TestContext): Promise<Fixture> {
-  const directory = mkdtempSync(join(tmpdir(), "kv-wrapped-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = makeDirectory(t);
   const kms = await new TestKms(t).start();
   const [plain, wrapped] = [join(directory, "plain"), join(directory, "wrapped")];
   createPrivateFile(plain, generateKeyRing());
@@ -79,8 +75,8 @@ test("a KMS-wrapped key ring yields the same keys, and its file reveals none", a
   for (const key of Object.values(keys)) assert.ok(!JSON.stringify(at.ring).includes(key));
   const before = await open(at, at.plain).encryption;
   before.use(before.active());
-  const sealed = before.seal(text("a"), text("v"));
-  assert.deepEqual((await open(at, at.wrapped).encryption).open(text("a"), sealed), text("v"));
+  const sealed = before.seal(bytes("a"), bytes("v"));
+  assert.deepEqual((await open(at, at.wrapped).encryption).open(bytes("a"), sealed), bytes("v"));
 });
 
 test("a starting node waits for the key service, and reports why", async (t) => {
@@ -152,7 +148,7 @@ test("a wrapped key is rejected under another ID, if damaged, or without a KMS",
 });
 
 test("if the key service unwraps the wrong encryption key, the result isn't cached and the next attempt asks again", async () => {
-  const responses = ["another key", "r\0k\0key"].map(text);
+  const responses = ["another key", "r\0k\0key"].map(bytes);
   const wrapped = new WrappedKeys({
     wrap: async (plain) => plain,
     unwrap: async () => responses.shift() ?? assert.fail("asked again"),

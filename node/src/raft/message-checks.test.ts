@@ -5,7 +5,7 @@ import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   append,
-  elect,
+  loneLeader,
   loneMember,
   received,
   ticks,
@@ -32,8 +32,7 @@ test("a non-member's messages are accepted only while no leader is known", () =>
 });
 
 test("a leader isn't deposed by a node that isn't a member", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   const { term } = raft.status();
   raft.step([received(from(append(term + 1, [3, 1])))]);
   raft.step([received(from(requestVote(term + 1, [9, 9])))]);
@@ -77,8 +76,7 @@ test("a candidate doesn't crash on forged messages for the new term that arrive 
 });
 
 test("messages that no correct member could send are detected before they reach the core", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   const status = raft.status();
   const { term, lastIndex } = status;
   const about = { from: STRANGER, to: status.id, term };

@@ -1,39 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
-import { type AppendEntriesResponse, InvariantViolation, toNodeId } from "./index.ts";
+import { at, entry } from "../../testing/raft/test-entries.ts";
+import { acknowledgement } from "../../testing/raft/test-member.ts";
+import { InvariantViolation, toNodeId } from "./index.ts";
 import { Outbox } from "./outbox.ts";
-
-function acknowledgement(
-  matchIndex: number,
-  term: number = 1,
-  to: number = 1,
-): AppendEntriesResponse {
-  return {
-    type: "appendEntriesResponse",
-    from: toNodeId(2),
-    to: toNodeId(to),
-    term: inTerm(term),
-    success: true,
-    matchIndex: at(matchIndex),
-    rejectedIndex: at(0),
-    conflictIndex: at(0),
-    conflictTerm: inTerm(0),
-  };
-}
 
 test("of several acknowledgements in one step, only the highest is sent", () => {
   const outbox = new Outbox();
-  for (const index of [5, 9, 7]) outbox.acknowledge(acknowledgement(index));
+  for (const index of [5, 9, 7]) outbox.acknowledge(acknowledgement(2, 1, index));
   const { messagesAfterWrite } = outbox.take(null, at(0));
-  assert.deepEqual(messagesAfterWrite, [acknowledgement(9)]);
+  assert.deepEqual(messagesAfterWrite, [acknowledgement(2, 1, 9)]);
 });
 
 test("acknowledgements for different leaders or terms aren't merged", () => {
   const outbox = new Outbox();
-  outbox.acknowledge(acknowledgement(9, 1, 1));
-  outbox.acknowledge(acknowledgement(7, 2, 1));
-  outbox.acknowledge(acknowledgement(7, 2, 3));
+  outbox.acknowledge(acknowledgement(2, 1, 9));
+  outbox.acknowledge(acknowledgement(2, 2, 7));
+  outbox.acknowledge({ ...acknowledgement(2, 2, 7), to: toNodeId(3) });
   assert.equal(outbox.take(null, at(0)).messagesAfterWrite.length, 3);
 });
 

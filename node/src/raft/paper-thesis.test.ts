@@ -19,7 +19,7 @@ import { inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   append,
-  elect,
+  loneLeader,
   loneMember,
   persist,
   received,
@@ -30,8 +30,7 @@ import { type Effects, type Input, toNodeId } from "./index.ts";
 // ── thesis §3.10 Leadership transfer
 
 test("§3.10: a transfer rejects proposals, and sends TimeoutNow once the target has the whole log", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([received(acknowledgement(2, 2, 4))]);
   raft.step([{ type: "propose", id: 1, data: new Uint8Array(1) }]);
   const begun = raft.step([{ type: "transferLeadership", id: 2, target: toNodeId(2) }]);
@@ -104,8 +103,7 @@ test("§4.2.3: a server that hears from its leader ignores candidates", () => {
 // ── thesis §6 Client interaction
 
 test("§6.2: a leader steps down if no majority responds within an election timeout", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([received(acknowledgement(2, 2, 4))]);
   raft.step(ticks(T));
   assert.equal(raft.status().role, "leader");
@@ -114,8 +112,7 @@ test("§6.2: a leader steps down if no majority responds within an election time
 });
 
 test("§6.4: a read waits for a round of heartbeats that began after it", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([received(acknowledgement(2, 2, 4))]);
   const confirm = (readSequence: number): Effects =>
     raft.step([received({ type: "heartbeatResponse", ...peers, term: inTerm(2), readSequence })]);
@@ -129,8 +126,7 @@ test("§6.4: a read waits for a round of heartbeats that began after it", () => 
 });
 
 test("§6.4: no read is served before the leader has committed in its term", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   assert.deepEqual(raft.step([{ type: "readIndex", id: 1 }]).messages, []);
   const committed = raft.step([received(acknowledgement(2, 2, 4))]);
   assert.ok(typesOf(committed.messages).includes("heartbeat"));
@@ -141,8 +137,7 @@ function readRequest(term: number): Input {
 }
 
 test("§6.4: with three voters, the leader answers a follower's ReadIndex request without a heartbeat round", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([received(acknowledgement(2, 2, 4))]);
   assert.deepEqual(raft.step([readRequest(1)]).messages, []);
   const response = { type: "readIndexResponse", from: 1, to: 2, term: 2, batch: 7, readIndex: 4 };
@@ -150,8 +145,7 @@ test("§6.4: with three voters, the leader answers a follower's ReadIndex reques
 });
 
 test("§6.4: a follower's read also waits until the leader has committed in its term", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   assert.deepEqual(raft.step([readRequest(2)]).messages, []);
 });
 
@@ -184,8 +178,7 @@ test("§9.6: a server that hears from a leader grants no pre-vote", () => {
 // ── thesis §10.2.1 Writing to the leader's disk in parallel
 
 test("§10.2.1: the leader replicates during its own write, and counts itself only afterwards", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([received(acknowledgement(2, 2, 4)), received(acknowledgement(3, 2, 4))]);
   const { messages, write } = raft.step([{ type: "propose", id: 1, data: new Uint8Array(1) }]);
   assert.equal(write?.entries.length, 1);
@@ -197,8 +190,7 @@ test("§10.2.1: the leader replicates during its own write, and counts itself on
 });
 
 test("§10.2.1: an entry may be committed before the leader itself has it on disk", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([{ type: "propose", id: 1, data: new Uint8Array(1) }]);
   raft.step([received(acknowledgement(2, 2, 5)), received(acknowledgement(3, 2, 5))]);
   assert.deepEqual([raft.status().commitIndex, raft.status().persistedIndex], [5, 4]);

@@ -21,6 +21,7 @@ import {
   acknowledgement,
   append,
   elect,
+  loneLeader,
   loneMember,
   received,
   ticks,
@@ -30,8 +31,7 @@ import { type Effects, type Input, type Raft, toNodeId } from "./index.ts";
 // ── §5.1 Raft basics
 
 test("§5.1: a server in any role that sees a later term adopts it and becomes a follower", () => {
-  const leader = loneMember();
-  elect(leader);
+  const leader = loneLeader();
   for (const raft of [loneMember(), candidate(), leader]) {
     raft.step([received(append(7, [3, 1]))]);
     const { role, term, leader: followed } = raft.status();

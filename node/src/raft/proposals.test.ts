@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { at, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
-  elect,
+  loneLeader,
   loneMember,
   persist,
   proposals,
@@ -12,8 +12,7 @@ import {
 import type { Effects, Input, Raft } from "./index.ts";
 
 test("a thousand proposals in one step are one write and one message per follower", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([received(acknowledgement(2, 2, 4)), received(acknowledgement(3, 2, 4))]);
   const effects = raft.step(proposals(1_000, 256));
   assert.equal(effects.write?.entries.length, 1_000);
@@ -32,8 +31,7 @@ test("a thousand proposals in one step are one write and one message per followe
 });
 
 test("an append is bounded in bytes, but never empty when there is something to send", () => {
-  const raft = loneMember({ appendBytesMax: 1000 });
-  elect(raft);
+  const raft = loneLeader({ appendBytesMax: 1000 });
   raft.step([received(acknowledgement(2, 2, 4))]);
   const { messages } = raft.step([...proposals(5, 400), ...proposals(1, 5000, 6)]);
   const sizes = messages.flatMap((m) =>
@@ -51,8 +49,7 @@ function entriesTo(to: number, { messages }: Effects): number[] {
 
 /** Returns a leader whose followers have acknowledged its initial no-op entry, at index 4. */
 function replicatingLeader(): Raft {
-  const raft = loneMember({ appendBytesMax: 1000, appendsAheadMax: 2 });
-  elect(raft);
+  const raft = loneLeader({ appendBytesMax: 1000, appendsAheadMax: 2 });
   raft.step([received(acknowledgement(2, 2, 4)), received(acknowledgement(3, 2, 4))]);
   return raft;
 }
@@ -80,8 +77,7 @@ test("the leader sends queued entries once the first is on its own disk, without
 });
 
 test("new entries are also batched while one large append is in flight", () => {
-  const raft = loneMember({ appendBytesMax: 100_000, appendsAheadMax: 2 });
-  elect(raft);
+  const raft = loneLeader({ appendBytesMax: 100_000, appendsAheadMax: 2 });
   raft.step([received(acknowledgement(2, 2, 4))]);
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 8192))), [1]);
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 10))), []);
@@ -114,8 +110,7 @@ test("the leader sends a new commit index at once, unless it can go with entries
 });
 
 test("uncommitted proposals are limited in bytes, but a single one of any size is accepted", () => {
-  const raft = loneMember({ uncommittedBytesMax: 100 });
-  elect(raft);
+  const raft = loneLeader({ uncommittedBytesMax: 100 });
   const first = raft.step([...proposals(1, 500), ...proposals(1, 1, 2)]);
   assert.deepEqual(
     first.accepted.map(({ id }) => id),
@@ -145,8 +140,7 @@ test("a follower rejects a proposal with notLeader", () => {
 });
 
 test("a proposal meant for one term is appended in that term or rejected", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   const proposal = (id: number, term: number): Input => ({
     type: "propose",
     id,

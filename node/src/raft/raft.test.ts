@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { requestVote } from "../../testing/raft/paper.ts";
 import { defaultOptions, testMember } from "../../testing/raft/test-cluster.ts";
 import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   append,
-  elect,
+  loneLeader,
   loneMember,
   persist,
   proposals,
@@ -22,8 +23,7 @@ import {
 } from "./index.ts";
 
 test("the leader limits the number of pending reads", () => {
-  const raft = loneMember({ pendingReadsMax: 2 });
-  elect(raft);
+  const raft = loneLeader({ pendingReadsMax: 2 });
   const reads = [1, 2, 3].map((id): Input => ({ type: "readIndex", id }));
   const { rejected } = raft.step(reads);
   assert.deepEqual(
@@ -122,8 +122,7 @@ test("inputs that only data loss or a bug can cause fail an assertion", () => {
   assert.throws(() => loneMember().step([received(beyond)]), InvariantViolation);
   const gap = append(1, [3, 1], { entries: [entry(4, 1), entry(6, 1)] });
   assert.throws(() => loneMember().step([received(gap)]), InvariantViolation);
-  const leader = loneMember();
-  elect(leader);
+  const leader = loneLeader();
   assert.throws(() => leader.step([received(append(2, [3, 1]))]), /both lead term 2/);
   assert.throws(() => leader.step([received(acknowledgement(2, 2, 99))]), InvariantViolation);
   assert.throws(() => leader.step([{ type: "applied", index: at(99) }]), InvariantViolation);
@@ -138,8 +137,7 @@ test("a message addressed to another node ID, as after a wipe, is ignored", () =
 });
 
 test("heartbeats never carry a commit index beyond what the follower holds", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   raft.step([received(acknowledgement(2, 2, 4))]);
   const { messages } = raft.step(ticks(1));
   const sent = messages.flatMap((m) => (m.type === "heartbeat" ? [[m.to, m.leaderCommit]] : []));
@@ -150,8 +148,7 @@ test("heartbeats never carry a commit index beyond what the follower holds", () 
 });
 
 test("entries read from storage for a follower are sent only if it still needs them", () => {
-  const raft = loneMember({ cacheBytesMax: 1 });
-  elect(raft);
+  const raft = loneLeader({ cacheBytesMax: 1 });
   raft.step(proposals(3, 100));
   const asked = raft.step([received(acknowledgement(2, 2, 4))]).entriesToRead;
   assert.deepEqual(
@@ -179,8 +176,7 @@ test("entries read from storage for a follower are sent only if it still needs t
 });
 
 test("if storage returns no entries for a lagging follower, the leader rereads only after that follower responds", () => {
-  const raft = loneMember({ cacheBytesMax: 1 });
-  elect(raft);
+  const raft = loneLeader({ cacheBytesMax: 1 });
   raft.step(proposals(3, 100));
   raft.step([received(acknowledgement(2, 2, 4))]);
   const empty: Input = { type: "entriesRead", to: toNodeId(2), entries: [] };
@@ -308,8 +304,7 @@ test("a follower that receives TimeoutNow campaigns only after it has applied al
 });
 
 test("a leader that is barred from leading steps down and asks another voter to take over", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   const { term, lastIndex } = raft.status();
   raft.step([received(acknowledgement(3, term, lastIndex))]);
   const { messages } = raft.step([{ type: "barFromLeading" }]);
@@ -328,15 +323,7 @@ test("a node that is barred from leading ends its campaign, but still votes and 
   assert.equal(raft.status().role, "candidate");
   raft.step([{ type: "barFromLeading" }]);
   assert.equal(raft.status().role, "follower");
-  const request = {
-    type: "requestVote",
-    from: toNodeId(2),
-    to: toNodeId(1),
-    term: inTerm(5),
-    lastLogIndex: at(3),
-    lastLogTerm: inTerm(1),
-    leadershipTransfer: false,
-  } as const;
+  const request = requestVote(5, [3, 1]);
   const [vote] = raft.step([received(request)]).messagesAfterWrite;
   assert.ok(vote?.type === "requestVoteResponse" && vote.voteGranted);
   const effects = raft.step([received(append(5, [3, 1], { entries: [entry(4, 5)] }))]);
@@ -357,8 +344,7 @@ test("a TimeoutNow from anyone but the leader is ignored", () => {
 });
 
 test("the cost of a step doesn't grow with the length of the log", () => {
-  const raft = loneMember({ cacheBytesMax: 64 * 1024 });
-  elect(raft);
+  const raft = loneLeader({ cacheBytesMax: 64 * 1024 });
   for (let round = 0; round < 500; round += 1) {
     raft.step(proposals(100, 64));
     persist(raft);
@@ -370,8 +356,7 @@ test("the cost of a step doesn't grow with the length of the log", () => {
 });
 
 test("a large entry is sent once, however many heartbeat responses arrive while it's in flight", () => {
-  const raft = loneMember();
-  elect(raft);
+  const raft = loneLeader();
   const dataSentTo2 = ({ messages }: Effects): number[] =>
     messages.flatMap((message) =>
       message.type === "appendEntries" && message.to === 2

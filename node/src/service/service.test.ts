@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { bytes } from "../../testing/api/grpc/requests.ts";
 import { makeApi } from "../../testing/api/http/api.ts";
 import { ApiError } from "./api-error.ts";
 import type { Caller } from "./gate.ts";
 import type { Service } from "./service.ts";
-
-function bytes(text: string): Uint8Array {
-  return Buffer.from(text);
-}
 
 const key = bytes("a/1");
 const always = { type: "none" } as const;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { connectAll, heartbeat, startPeer, until } from "../../testing/transport/transport.ts";
+import { heartbeat, startPair, until } from "../../testing/transport/transport.ts";
 import { toLogIndex, toNodeId, toTerm } from "../raft/index.ts";
 import type { PeerMessage } from "../replica/index.ts";
 
@@ -33,9 +33,7 @@ const messages: Omit<OneOfEach, "raft"> = {
 };
 
 test("a connection between peers carries messages of every type", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   const sent = [...Object.values(messages), heartbeat(1, 2, 1)];
   for (const message of sent) a.transport.send(b.id, message);
   await until(() => b.received.length === sent.length, "all messages arrive");

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
 import { test } from "node:test";
+import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { ROGUE, rogueReceiver } from "../../testing/transport/rogue-peer.ts";
 import {
   append,
@@ -9,17 +10,16 @@ import {
   heartbeat,
   isConnected,
   memberAt,
+  redial,
+  startPair,
   startPeer,
   turns,
   until,
 } from "../../testing/transport/transport.ts";
 import { toNodeId } from "../raft/index.ts";
-import { boundPort } from "./options.ts";
 
 test("messages of all sizes arrive unchanged and in order", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   const sent = [
     heartbeat(1, 2, 1),
     append(1, 2, [0, 1, 300, 4096, 4097, 200_000]),
@@ -57,9 +57,8 @@ test("messages sent in one turn of the event loop go out in one socket write", a
     near.on("close", () => far.destroy());
     far.on("close", () => near.destroy());
   });
-  await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
   t.after(() => relay.close());
-  a.transport.setPeers([memberAt(2, boundPort(relay))]);
+  a.transport.setPeers([memberAt(2, await listenOn(relay))]);
   await until(() => isConnected(a, 2), "connected through the relay");
   await turns();
   chunks.length = 0;
@@ -88,10 +87,7 @@ test("a peer that restarts on the same port is reconnected after the backoff", a
     "one break is reported once, however often dialling fails",
   );
   const again = await startPeer(t, 2, { port: b.port });
-  await until(() => {
-    a.runtime.advance(100);
-    return isConnected(a, 2);
-  }, "second connection");
+  await redial(a, 100, "second connection");
   a.transport.send(b.id, heartbeat(1, 2, 2));
   await until(() => again.received.length === 1, "messages flow again");
   const [stats] = a.transport.stats().peers;
@@ -263,9 +259,7 @@ test("a silent connection is closed and reestablished", async (t) => {
 });
 
 test("connections aren't considered dead because this process itself was paused", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a] = await startPair(t);
   a.runtime.every(60_000, () => undefined);
   Object.defineProperty(a.runtime, "monotonicMs", { value: () => 500_000 });
   a.runtime.advance(1_000);
@@ -302,9 +296,7 @@ test("connections of nodes that are not members are limited", async (t) => {
 });
 
 test("a removed member still receives pending messages before its connections close", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   a.transport.setPeers([a.member()]);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the last message arrives");
@@ -321,10 +313,7 @@ test("the transport reconnects to a member's new address when it changes", async
   a.transport.setPeers([old.member()]);
   await until(() => isConnected(a, 2), "connected to the old address");
   a.transport.setPeers([moved.member()]);
-  await until(() => {
-    a.runtime.advance(10);
-    return isConnected(a, 2);
-  }, "connected to the new address");
+  await redial(a, 10, "connected to the new address");
   a.transport.send(moved.id, heartbeat(1, 2, 1));
   await until(() => moved.received.length === 1, "messages go to the new address");
   assert.equal(old.received.length, 0);
@@ -372,9 +361,7 @@ test("closing the transport leaves no timer or socket behind", async (t) => {
 });
 
 test("sending a Raft message to a node other than its addressee is a fatal error", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   assert.throws(
     () => a.transport.send(b.id, heartbeat(1, 3, 1)),
     /heartbeat from 1 to 3 sent by 1/,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { dialAs } from "../../testing/transport/rogue-peer.ts";
 import {
   append,
@@ -8,12 +9,12 @@ import {
   heartbeat,
   isConnected,
   memberAt,
+  redial,
   startPeer,
   type TestPeer,
   turns,
   until,
 } from "../../testing/transport/transport.ts";
-import { boundPort } from "./options.ts";
 
 interface Passing {
   readonly purpose: "messages" | "urgent";
@@ -33,8 +34,7 @@ class Relay {
       near.on("error", () => undefined);
       near.once("data", (hello: Buffer) => relay.#pass(near, hello, peer.port));
     });
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    relay.port = boundPort(server);
+    relay.port = await listenOn(server);
     t.after(() => {
       server.close();
       for (const { near } of relay.open) near.destroy();
@@ -129,10 +129,7 @@ test("the urgent connection closes and reconnects together with the main one", a
   await becomesUrgent(a, relay);
   for (const { purpose, near } of relay.open) if (purpose !== "urgent") near.destroy();
   await until(() => a.unreachable.length === 1 && relay.open.size === 0, "both are closed");
-  await until(() => {
-    a.runtime.advance(100);
-    return isConnected(a, 2);
-  }, "connected again");
+  await redial(a, 100, "connected again");
   await becomesUrgent(a, relay);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the heartbeat arrives");

@@ -11,6 +11,7 @@ import {
   type Segment,
   samplePath,
   segmentPath,
+  timelineName,
 } from "../../src/archive/names.ts";
 import { finishSegment, NO_BYTES, writeEntry } from "../../src/archive/objects.ts";
 import { ArchiveError } from "../../src/archive/ports.ts";
@@ -115,4 +116,17 @@ export class SampleArchive implements Archive {
   catalog(): Promise<Catalog> {
     return new CatalogReader(this.store, this.directory).read();
   }
+}
+
+/** A timeline with a full backup at `index`, and nine entries after it. */
+export function begin(
+  clusterId: string,
+  index: number,
+  { parent = "", store = new MemoryStore() }: { parent?: string; store?: MemoryStore } = {},
+): SampleArchive {
+  const name = timelineName.write(timelineAt(clusterId, index, { parent }));
+  return new SampleArchive(clusterId, store)
+    .add(`timelines/${name}`)
+    .fulls(index)
+    .log(index + 1, index + 9);
 }

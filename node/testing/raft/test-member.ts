@@ -65,6 +65,13 @@ export function elect(raft: Raft): void {
   persist(raft);
 }
 
+/** Returns a `loneMember` that has been elected. */
+export function loneLeader(...setup: Parameters<typeof loneMember>): Raft {
+  const raft = loneMember(...setup);
+  elect(raft);
+  return raft;
+}
+
 /** Reports the last write as durable. */
 export function persist(raft: Raft): Effects {
   const index = raft.status().lastIndex;

@@ -278,3 +278,18 @@ export function entrySizes({ message }: Received): number[] | null {
   if (message.type !== "raft" || message.message.type !== "appendEntries") return null;
   return message.message.entries.map(({ data }) => data.length);
 }
+
+/** Starts the peers 1 and 2, and waits until they are connected to each other. */
+export async function startPair(t: TestContext): Promise<readonly [TestPeer, TestPeer]> {
+  const pair = [await startPeer(t, 1), await startPeer(t, 2)] as const;
+  await connectAll(...pair);
+  return pair;
+}
+
+/** Advances a peer's clock in steps of `stepMs` until it's connected to the peer 2. */
+export function redial(peer: TestPeer, stepMs: number, what: string): Promise<void> {
+  return until(() => {
+    peer.runtime.advance(stepMs);
+    return isConnected(peer, 2);
+  }, what);
+}

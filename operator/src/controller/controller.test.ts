@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { ManualClock } from "../../testing/kube/scripted-api-server.ts";
 import { clusterWith } from "../../testing/model/desired.ts";
 import type { ClusterKey, ReconcileResult } from "../reconcile/index.ts";
@@ -57,21 +58,16 @@ function start(respond: (key: ClusterKey) => Promise<ReconcileResult>, workers =
   return { clock, queue, lines, passes, metrics, controller, stop, ended };
 }
 
-/** Waits until every promise that can settle has settled. */
-function settle(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}
-
 test("a cluster is reconciled when it changes and again after the resync period", async () => {
   const { controller, passes, clock, stop, ended } = start(async () => fine);
   controller.add(key);
-  await settle();
+  await setImmediate();
   assert.equal(passes.length, 1);
   clock.advance(9_999);
-  await settle();
+  await setImmediate();
   assert.equal(passes.length, 1);
   clock.advance(1);
-  await settle();
+  await setImmediate();
   assert.equal(passes.length, 2);
   stop.abort();
   await ended;
@@ -81,7 +77,7 @@ test("a shard's KVCluster exports no condition metrics, because the parent KVClu
   const cluster = clusterWith({ shardOf: { name: "parent", uid: "a", number: 1 } });
   const { controller, metrics, stop, ended } = start(async () => ({ ...fine, cluster }));
   controller.add(key);
-  await settle();
+  await setImmediate();
   assert.doesNotMatch(await metrics.render(), /cluster_condition\{/);
   assert.match(await metrics.render(), /last_success_timestamp_seconds\{/);
   stop.abort();
@@ -94,13 +90,13 @@ test("a plan can request an earlier requeue, and a deleted cluster isn't requeue
     async () => results.shift() ?? assert.fail("one pass too many"),
   );
   controller.add(key);
-  await settle();
+  await setImmediate();
   assert.match(await metrics.render(), /cluster_condition\{.*condition="Available"\} 1/);
   clock.advance(1_000);
-  await settle();
+  await setImmediate();
   assert.equal(passes.length, 2);
   clock.advance(100_000);
-  await settle();
+  await setImmediate();
   assert.equal(passes.length, 2);
   assert.doesNotMatch(await metrics.render(), /cluster="store"/);
   stop.abort();
@@ -114,7 +110,7 @@ test("a deleted cluster is logged once, though each child triggers a reconcile",
   );
   for (let n = 0; n < 3; n += 1) {
     controller.add(key);
-    await settle();
+    await setImmediate();
   }
   assert.equal(passes.length, 3);
   assert.equal(lines.filter((line) => line.includes("is gone")).length, 1);
@@ -128,15 +124,15 @@ test("a failed reconcile is reported and retried with backoff, capped at the res
     failures: [failure],
   }));
   controller.add(key);
-  await settle();
+  await setImmediate();
   for (const ms of [5, 10, 20]) {
     clock.advance(ms);
-    await settle();
+    await setImmediate();
   }
   assert.equal(passes.length, 4);
   for (let second = 0; second < 60; second += 1) {
     clock.advance(1_000);
-    await settle();
+    await setImmediate();
   }
   // Expect five retries up to a second apart, then after 1.3 s, 2.6 s, 5.1 s and every 10 s.
   assert.equal(passes.length, 4 + 5 + 3 + 4);
@@ -156,10 +152,10 @@ test("a failed reconcile that specifies a retry delay is retried after it, witho
     retryAfterMs: 5_000,
   }));
   controller.add(key);
-  await settle();
+  await setImmediate();
   for (let second = 0; second < 15; second += 1) {
     clock.advance(1_000);
-    await settle();
+    await setImmediate();
   }
   assert.equal(passes.length, 1 + 3);
   stop.abort();
@@ -171,9 +167,9 @@ test("a reconcile that throws is logged, counted and retried", async () => {
     throw new Error("defect");
   });
   controller.add(key);
-  await settle();
+  await setImmediate();
   clock.advance(5);
-  await settle();
+  await setImmediate();
   assert.equal(passes.length, 2);
   assert.match(lines.join("\n"), /error reconcile failed/);
   assert.match(await metrics.render(), /reconciles_total\{result="error"\} 2/);
@@ -188,12 +184,12 @@ test("two workers never reconcile one cluster at once, but different clusters ru
   );
   controller.add(key);
   controller.add({ ...key, name: "other" });
-  await settle();
+  await setImmediate();
   controller.add(key);
-  await settle();
+  await setImmediate();
   assert.deepEqual(passes, ["store", "other"]);
   held.shift()?.();
-  await settle();
+  await setImmediate();
   assert.deepEqual(passes, ["store", "other", "store"]);
   stop.abort();
   for (const release of held) release();
@@ -208,13 +204,13 @@ test("stopping the controller lets a running reconcile finish and starts no new 
   );
   controller.add(key);
   controller.add({ ...key, name: "other" });
-  await settle();
+  await setImmediate();
   stop.abort();
   let hasEnded = false;
   const watched = ended.then(() => {
     hasEnded = true;
   });
-  await settle();
+  await setImmediate();
   assert.equal(hasEnded, false);
   held.shift()?.();
   await watched;

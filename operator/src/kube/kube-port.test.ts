@@ -50,6 +50,14 @@ async function requestOf(bench: Bench, action: KubeAction, response: object): Pr
 
 const wireStatefulSet = wireObject("store", "1");
 
+const createSecret = {
+  type: "createSecret",
+  name: "store-auth",
+  contents: "jwtSecret",
+  labels: { a: "b" },
+  isOwned: false,
+} as const;
+
 test("a desired object is force-applied in full under the operator's field manager", async (t) => {
   const bench = await start(t);
   const object = {
@@ -183,14 +191,7 @@ test("an eviction has the observed uid as a precondition, and a rejection is rep
 
 test("creating a Secret that already exists succeeds and leaves it unchanged", async (t) => {
   const bench = await start(t);
-  const action = {
-    type: "createSecret",
-    name: "store-auth",
-    contents: "jwtSecret",
-    labels: { a: "b" },
-    isOwned: false,
-  } as const;
-  const done = bench.port.execute(cluster, action);
+  const done = bench.port.execute(cluster, createSecret);
   const create = await bench.server.next();
   assert.deepEqual([create.method, create.path], ["POST", `/api/v1/${SHOP}/secrets`]);
   create.reject(409, "AlreadyExists");
@@ -200,14 +201,7 @@ test("creating a Secret that already exists succeeds and leaves it unchanged", a
 
 test("the error for a rejected Secret doesn't include its contents", async (t) => {
   const bench = await start(t);
-  const action = {
-    type: "createSecret",
-    name: "store-auth",
-    contents: "jwtSecret",
-    labels: {},
-    isOwned: false,
-  } as const;
-  const done = bench.port.execute(cluster, action);
+  const done = bench.port.execute(cluster, createSecret);
   const failed = done.then(
     () => assert.fail("it succeeded"),
     (error: Error) => error.message,

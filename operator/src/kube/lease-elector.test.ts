@@ -130,8 +130,7 @@ test("a Lease that another process keeps renewing isn't taken, whatever its time
   for (let version = 1; version <= 12; version++) {
     const stale = { renewTime: "1970-01-01T00:00:00.000000Z" };
     (await server.next()).reply(200, leaseOf("other", `${version}`, stale));
-    await clock.timer(WAIT_MS);
-    clock.advance(WAIT_MS);
+    await clock.fire(WAIT_MS);
   }
   assert.equal(elector.isLeader, false);
 });
@@ -140,8 +139,7 @@ test("a Lease that is not renewed for 15 s since it was first seen is taken", as
   const { server, clock, leading } = await start(t);
   for (let ms = 0; ms <= 15_000; ms += WAIT_MS) {
     (await server.next()).reply(200, leaseOf("other", "7", { renewTime: "2999-01-01T00:00:00Z" }));
-    await clock.timer(WAIT_MS);
-    clock.advance(WAIT_MS);
+    await clock.fire(WAIT_MS);
   }
   await exchange(server, leaseOf("other", "7"), "8");
   await leading;
@@ -217,8 +215,7 @@ test("a renewal that hangs does not prolong leadership", async (t) => {
   const first = await server.next();
   clock.advance(4000);
   await first.closed();
-  await clock.timer(2000);
-  clock.advance(2000);
+  await clock.fire(2000);
   await server.next();
   clock.advance(2000);
   assert.equal(work.aborted, true);
@@ -230,8 +227,7 @@ test("a leader that finds another holder on the Lease steps down at once and doe
   const { server, clock, work, end, finish } = await startLeading(t);
   clock.advance(2000);
   (await server.next()).reply(200, leaseOf("other", "9"));
-  await clock.timer(0);
-  clock.advance(0);
+  await clock.fire(0);
   assert.equal(work.aborted, true);
   finish();
   assert.equal(await end, "lost");
@@ -260,8 +256,7 @@ test("losing the Lease while the work is shutting down is reported", async (t) =
   assert.equal(held.aborted, false, "requests under way may end");
   clock.advance(2000);
   (await server.next()).reply(200, leaseOf("other", "9"));
-  await clock.timer(0);
-  clock.advance(0);
+  await clock.fire(0);
   assert.equal(elector.isLeader, false);
   assert.equal(held.aborted, true);
   finish();

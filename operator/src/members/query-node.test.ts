@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { queryNode } from "./query-node.ts";
 
 test("a node that doesn't respond is unreachable after 1.5 s", { timeout: 30_000 }, async (t) => {
-  const silent = createServer().listen(0, "127.0.0.1");
-  await once(silent, "listening");
+  const silent = createServer();
   t.after(() => silent.close().closeAllConnections());
-  const endpoints = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const endpoints = `http://127.0.0.1:${await listenOn(silent)}`;
   const limits = { timeoutMs: 60_000, readAttemptTimeoutMs: 60_000 };
   await using client = new KVStoreClient({ endpoints, limits });
   let nowMs = performance.now();

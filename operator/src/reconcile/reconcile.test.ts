@@ -20,6 +20,14 @@ import {
 import type { Action, NodeView, ObservedStatefulSet, Plan } from "../model/index.ts";
 import { reconcile } from "./reconcile.ts";
 
+const removal: Action = {
+  type: "removeMember",
+  member: "demo-1",
+  nodeId: 7,
+  why: "",
+  isReplacement: true,
+};
+
 test("Kubernetes objects are repaired before the store is queried, even if it doesn't respond", async () => {
   const ports = new Ports();
   const silent = Promise.withResolvers<readonly NodeView[]>();
@@ -266,13 +274,6 @@ test("the ID of a new cluster is written to the status at once and never removed
 
 test("a member replacement is recorded in the status before it is executed", async () => {
   const ports = new Ports();
-  const removal: Action = {
-    type: "removeMember",
-    member: "demo-1",
-    nodeId: 7,
-    why: "",
-    isReplacement: true,
-  };
   const status = { replacements: ["2026-01-01T00:00:00Z"] };
   await run(ports, () => ({ actions: [removal], status }));
   assert.deepEqual(ports.calls.slice(-2), ["status", "store removeMember"]);
@@ -365,13 +366,6 @@ test("the operator doesn't remove a member if the KVCluster was deleted or recre
   ports.writeStatus = async (...args) => {
     reads.shift();
     await write(...args);
-  };
-  const removal: Action = {
-    type: "removeMember",
-    member: "demo-1",
-    nodeId: 7,
-    why: "",
-    isReplacement: true,
   };
   const parts = partsOf(ports, () => ({ actions: [removal], status: { ready: "1/3" } }));
   assert.deepEqual(await reconcile(parts, key), { type: "gone" });

@@ -70,6 +70,12 @@ export class ManualClock implements KubeClock {
       await soon(set, () => `nobody waits for ${ms} ms, only for ${this.waiting.join()}`);
     }
   }
+
+  /** Waits until a timer with the given delay is set, and advances the clock by that delay. */
+  async fire(ms: number): Promise<void> {
+    await this.timer(ms);
+    this.advance(ms);
+  }
 }
 
 /** The server's side of one request. */

@@ -1,6 +1,7 @@
 /** Shows that `make run`, the archiver, the backup tool and `kv backup` are wired together. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import {
   connect,
   contentsOf,
@@ -8,7 +9,6 @@ import {
   outputOf,
   recoveryKeyOf,
 } from "../local/archived.test-kit.ts";
-import { makeDirectory } from "../local/launched.test-kit.ts";
 
 test("a local cluster restores deleted keys from its archive, and a new one restores all data with the recovery key", async () => {
   const ARCHIVE = `file://${makeDirectory()}`;

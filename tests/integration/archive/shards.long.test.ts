@@ -35,8 +35,7 @@ async function createStore(archive: TestArchive): Promise<ShardedStore> {
 
 async function startStore(archive: TestArchive): Promise<ShardedStore> {
   const store = await createStore(archive);
-  await store.form();
-  await store.configure();
+  await store.start();
   await store.move("b/", 1);
   await store.move("c/", 2);
   await archived(store.client(), (await store.client().put("a/start", "")).revision, Date.now());

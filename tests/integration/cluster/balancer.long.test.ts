@@ -1,7 +1,6 @@
 /** Tests that the balancer keeps serving while nodes die, and loses no acknowledged write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { Balancer } from "../../../local/src/index.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
@@ -14,9 +13,8 @@ test(
   onCluster(async (cluster, t) => {
     await cluster.client().set("kept", "value");
     await hashesAgree(cluster);
-    const secret = await readSecret(cluster.secrets.tokenSecret);
     const grants = [{ prefix: "kept", verbs: ["read"] }] as const;
-    const token = mintToken({ secret, subject: "reader", ttlSeconds: 3_600, grants });
+    const token = cluster.token("reader", grants);
     const nodes = cluster.nodes.map((node) => node.clientAddress);
     const balancer = new Balancer({ host: "127.0.0.1", port: 0, nodes });
     await balancer.start();
@@ -31,8 +29,7 @@ test(
       for (const node of cluster.nodes) {
         await node.kill();
         await load.progresses();
-        node.start();
-        await cluster.isReady(node);
+        await cluster.start(node);
       }
       await load.progresses();
       await reader.stop();

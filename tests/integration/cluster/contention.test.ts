@@ -2,9 +2,8 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { type KVStoreClient, mintToken } from "@kvcluster/client";
+import type { KVStoreClient } from "@kvcluster/client";
 import { isLong } from "../../budget.test-kit.ts";
 import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { lockWithEtcd } from "../harness/etcd-lock.test-kit.ts";
@@ -17,12 +16,6 @@ const onShared = shareCluster({ isRestored: true, servesEtcd: true, network, set
 after(() => network.close());
 
 const TTL_MS = 60_000;
-
-function tokenOf(cluster: TestCluster): string {
-  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
-  const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
-  return mintToken({ secret, subject: "tests", ttlSeconds: 600, grants });
-}
 
 /** Runs `count` tasks at once, spread over the nodes. */
 function together<T>(
@@ -106,7 +99,7 @@ test(
   "KVCluster's client and etcd's lock API can share one lock, and acquire it in the order of their requests",
   DEADLINE,
   onShared(async (cluster, { signal }) => {
-    const token = tokenOf(cluster);
+    const token = cluster.token("tests");
     const holders: number[] = [];
     await together(cluster, 12, async (client, n) => {
       const address = cluster.nodes[n % 3]?.etcdAddress ?? "";
@@ -148,7 +141,10 @@ test(
   onShared(async (cluster) => {
     const { revision } = await cluster.client().put("sse", "");
     assert.equal(String(revision).length, 16);
-    const headers = { authorization: `Bearer ${tokenOf(cluster)}`, "last-event-id": `${revision}` };
+    const headers = {
+      authorization: `Bearer ${cluster.token("tests")}`,
+      "last-event-id": `${revision}`,
+    };
     const response = await fetch(`${cluster.nodes[0]?.clientAddress}/v1/watch?key=sse`, {
       headers,
     });

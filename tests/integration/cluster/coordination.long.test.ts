@@ -13,14 +13,11 @@ const TTL_MS = 8_000;
 async function restartLeader(cluster: TestCluster): Promise<void> {
   const leader = await cluster.leader();
   await leader.kill();
-  leader.start();
-  await cluster.isReady(leader);
+  await cluster.start(leader);
 }
 
 async function listAll(client: KVStoreClient, prefix: string): Promise<readonly Entry[]> {
-  const entries: Entry[] = [];
-  for await (const entry of client.list({ prefix })) entries.push(entry);
-  return entries;
+  return Array.fromAsync(client.list({ prefix }));
 }
 
 test(
@@ -145,8 +142,7 @@ test(
       await load.progresses();
       const { revision } = await eventually("a write", () => client.put("other", ""));
       await eventually("history is compacted", () => client.compact(revision));
-      node.start();
-      await cluster.isReady(node);
+      await cluster.start(node);
     }
     await stopLoad(load);
     const { revision } = await client.put("load/end", "");

@@ -44,8 +44,7 @@ test(
       const healthy = cluster.others(wrong);
       await wrong.terminate();
       await flipHash(wrong);
-      wrong.start();
-      await cluster.isReady(wrong);
+      await cluster.start(wrong);
       await cluster.change("lead", (admin) => admin.transferLeader(wrong.name));
       const load = await startLoad(cluster);
       await load.progresses(WRITES_PER_CHECK);

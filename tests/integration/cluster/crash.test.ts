@@ -23,8 +23,7 @@ if (isLong) {
       for (const node of [...cluster.nodes]) {
         await node.kill();
         await load.progresses();
-        node.start();
-        await cluster.isReady(node);
+        await cluster.start(node);
         await load.progresses();
       }
       t.diagnostic(await verify(cluster, load));

@@ -124,8 +124,7 @@ if (isLong) {
     onCluster(async (cluster, t) => {
       const [node, load] = await stopFollower(cluster);
       // Restart the node, so that RocksDB flushes its write-ahead log into a table file.
-      node.start();
-      await cluster.isReady(node);
+      await cluster.start(node);
       await node.terminate();
       const tables = filesOf(node.dataDir, ".sst");
       assert.ok(tables.length > 0, "no table file");
@@ -164,8 +163,7 @@ test(
     await node.kill();
     await load.progresses();
     tearWrite(filesOf(join(node.dataDir, "member/log"), ".log").at(-1) ?? "");
-    node.start();
-    await cluster.isReady(node);
+    await cluster.start(node);
     const notice = node
       .log()
       .split("\n")

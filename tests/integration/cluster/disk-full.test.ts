@@ -127,8 +127,7 @@ diskTest(
     assert.match(node.log(), /disk full[^"]*; free space or expand the volume, then restart/);
     await load.progresses(100);
     disk.empty();
-    node.start();
-    await cluster.isReady(node);
+    await cluster.start(node);
     await load.progresses();
     t.diagnostic(await verify(cluster, load));
   },

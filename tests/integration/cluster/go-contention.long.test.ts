@@ -1,11 +1,9 @@
 /** etcd's Go client under contention, with 5 ms between the nodes. Needs Go. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
-import { mintToken } from "@kvcluster/client";
 import { buildGoClient, type Result } from "../../../bench/compare/parts/go-client.ts";
 import { shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
@@ -32,9 +30,7 @@ async function contend(
     for (const to of cluster.nodes)
       network.set(from.name, to.name, { type: "delayed", delayMs: 5 });
   }
-  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
-  const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
-  const token = mintToken({ secret, subject: "tests", ttlSeconds: 600, grants });
+  const token = cluster.token("tests");
   const whole = JSON.stringify({ ...order, token, endpoints: at.map((node) => node.etcdAddress) });
   return JSON.parse(
     (await promisify(execFile)(join(cluster.directory, "go-client"), [whole])).stdout,

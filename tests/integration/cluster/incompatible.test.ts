@@ -80,8 +80,7 @@ test(
       await isIncompatible(cluster, node, /needs data directory format 99/);
       assert.deepEqual(await node.terminate(), STOPPED_IN_ORDER, node.logTail());
       writeFileSync(file, known);
-      node.start();
-      await cluster.isReady(node);
+      await cluster.start(node);
       assert.equal((await cluster.at(node).get("k"))?.text(), "v");
     },
     { nodes: 1 },

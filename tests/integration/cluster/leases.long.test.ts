@@ -23,8 +23,7 @@ test(
     const dead = await cluster.leader();
     await dead.kill();
     await pause(TTL_MS + 1_000);
-    dead.start();
-    await cluster.isReady(dead);
+    await cluster.start(dead);
     // A paused leader wakes up with an outdated term and lease timers, and must not use them.
     const asleep = await cluster.leader();
     asleep.pause();

@@ -2,10 +2,8 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { mintToken } from "@kvcluster/client";
 import { programOf } from "../../program.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
@@ -23,12 +21,11 @@ class Holder {
   readonly token: Promise<number>;
 
   constructor(cluster: TestCluster, nodes: readonly TestNode[]) {
-    const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
     const grants = [{ prefix: "job", verbs: ["read" as const, "write" as const] }];
     const env = {
       ...process.env,
       KV_ENDPOINTS: nodes.map((node) => node.clientAddress).join(),
-      KV_TOKEN: mintToken({ secret, subject: "holder", ttlSeconds: 3_600, grants }),
+      KV_TOKEN: cluster.token("holder", grants),
     };
     const command = ["lock", "job", "--ttl", `${TTL_MS}`, "--", process.execPath, "-e", WORK];
     this.#process = spawn(process.execPath, [programOf("cli/src/kv.ts"), ...command], {
@@ -69,8 +66,7 @@ test(
         return keys === 2;
       });
       // tests/simulation/leases.test.ts checks that a lease lasts for its TTL when leaders die.
-      const ttls: number[] = [];
-      for await (const { ttlMs } of client.leases.list()) ttls.push(ttlMs);
+      const ttls = await Array.fromAsync(client.leases.list(), ({ ttlMs }) => ttlMs);
       assert.deepEqual(ttls, [TTL_MS, TTL_MS]);
       await first?.kill();
       await node.kill();
@@ -78,7 +74,6 @@ test(
     } finally {
       for (const holder of holders) await holder.kill();
     }
-    node.start();
-    await cluster.isReady(node);
+    await cluster.start(node);
   }),
 );

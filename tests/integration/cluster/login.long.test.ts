@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { programOf } from "../../program.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import {
   CLIENT_ID,
@@ -28,8 +28,7 @@ test(
   DEADLINE,
   onCluster(
     async (cluster, t) => {
-      const directory = mkdtempSync(join(tmpdir(), "kv-login-"));
-      t.after(() => rmSync(directory, { recursive: true }));
+      const directory = makeDirectory(t);
       await using provider = await startProvider({ tokenSeconds: TOKEN_SECONDS });
       const node = await trustProvider(provider, { cluster, verbs: ["read", "write"] });
 

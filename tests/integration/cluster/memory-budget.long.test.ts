@@ -4,12 +4,11 @@
  * within its budget, serve a light client meanwhile, and release everything afterwards.
  */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect as connect2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { mintToken } from "@kvcluster/client";
 import { defaultLimits } from "@kvcluster/protocol";
 import { RangeRequest, WatchRequest } from "@kvcluster/protocol/etcd";
 import { onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
@@ -50,9 +49,7 @@ class Client implements Disposable {
   readonly #connections: { destroy(): unknown }[] = [];
 
   constructor(cluster: TestCluster, node: TestNode, subject: string) {
-    const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
-    const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
-    this.#token = mintToken({ secret, subject, ttlSeconds: 3_600, grants });
+    this.#token = cluster.token(subject);
     this.#node = node;
   }
 

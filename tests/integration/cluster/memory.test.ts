@@ -5,10 +5,8 @@
  * which misses nothing and needs no control group.
  */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request as send } from "node:http";
 import { test } from "node:test";
-import { mintToken } from "@kvcluster/client";
 import { defaultLimits, encodeKeyPath, headers } from "@kvcluster/protocol";
 import { isLong } from "../../budget.test-kit.ts";
 import { onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
@@ -43,10 +41,8 @@ class Caller {
   readonly #token: string;
 
   constructor(cluster: TestCluster) {
-    const secret = readFileSync(cluster.secrets.tokenSecret, "utf8").trim();
     const grants = [{ prefix: "", verbs: ["read", "write", "admin"] }] as const;
-    const about = { subject: "tests", ttlSeconds: 600, grants };
-    this.#token = mintToken({ secret: Buffer.from(secret), ...about });
+    this.#token = cluster.token("tests", grants);
   }
 
   call(node: TestNode, { method, path, body }: Call): Promise<PendingResponse> {
@@ -169,14 +165,12 @@ async function recover(cluster: TestCluster, check: Check, leader: TestNode): Pr
       repeat(16, (n) => put(from + n)),
     );
   }
-  absent.start();
-  await cluster.isReady(absent);
+  await cluster.start(absent);
   assert.ok((await snapshotsInstalled(absent)) >= 1, "it caught up without a snapshot");
   await check("puts after a snapshot", absent, repeat(16, put));
   await absent.kill();
   await check("range deletes", leader, [deleteRange("prefix=small/"), deleteRange("all=true")]);
-  absent.start();
-  await cluster.isReady(absent);
+  await cluster.start(absent);
   for (const node of cluster.nodes) await node.kill();
   for (const node of cluster.nodes) node.start();
   await cluster.areReady();

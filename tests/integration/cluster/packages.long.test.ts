@@ -1,20 +1,18 @@
 /** Runs the documented examples against the client's npm package, also on older Node versions. */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
-import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { promisify } from "node:util";
-import { mintToken } from "@kvcluster/client";
 import { packCli, packClient } from "../../../scripts/packages.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 
 const NODE_MAJOR_MIN = 20;
 const run = promisify(execFile);
 
-const directory = mkdtempSync(join(tmpdir(), "kv-packages-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = makeDirectory();
 const installed = join(directory, "node_modules/@kvcluster/client");
 
 before(async () => {
@@ -42,10 +40,8 @@ function findNodes(): string[] {
 }
 
 function environmentOf(cluster: TestCluster): NodeJS.ProcessEnv {
-  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
-  const grants = [{ prefix: "", verbs: ["read" as const, "write" as const] }];
   const file = join(directory, "token");
-  const token = mintToken({ secret, subject: "reader", ttlSeconds: 3_600, grants });
+  const token = cluster.token("reader");
   writeFileSync(file, token, { mode: 0o600 });
   const endpoints = cluster.nodes.map((node) => node.clientAddress).join();
   return { PATH: process.env["PATH"], KV_ENDPOINTS: endpoints, KV_TOKEN_FILE: file };

@@ -72,8 +72,7 @@ test(
       }
       const node = await cluster.leader();
       await node.kill();
-      node.start();
-      await cluster.isReady(node);
+      await cluster.start(node);
       await load.progresses();
     }
     t.diagnostic(await verify(cluster, load));

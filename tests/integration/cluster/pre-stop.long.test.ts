@@ -115,8 +115,7 @@ test(
     // Try up to 10 times to stop the node during its startup, which is short and easy to miss.
     let starts = 1;
     while (!(await isEndedEarly())) assert.ok(starts++ < 10, "never while it started");
-    node.start();
-    await cluster.isReady(node);
+    await cluster.start(node);
   }),
 );
 

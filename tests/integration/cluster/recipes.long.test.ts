@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
-import { type KVStoreClient, mintToken } from "@kvcluster/client";
+import type { KVStoreClient } from "@kvcluster/client";
 import { request } from "undici";
 import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -20,11 +20,9 @@ after(() => {
   for (const child of running) child.kill("SIGKILL");
 });
 
-function makeTokenFile({ directory, secrets }: TestCluster): string {
-  const secret = Buffer.from(readFileSync(secrets.tokenSecret, "utf8").trim());
-  const grants = [{ prefix: "", verbs: ["read" as const, "write" as const] }];
-  const file = join(directory, "recipe-token");
-  const token = mintToken({ secret, subject: "recipes", ttlSeconds: 3_600, grants });
+function makeTokenFile(cluster: TestCluster): string {
+  const file = join(cluster.directory, "recipe-token");
+  const token = cluster.token("recipes");
   writeFileSync(file, token, { mode: 0o600 });
   return file;
 }
@@ -76,9 +74,7 @@ class Recipe {
 }
 
 async function keysOf(store: KVStoreClient, prefix: string): Promise<readonly string[]> {
-  const keys: string[] = [];
-  for await (const entry of store.list({ prefix })) keys.push(entry.keyText());
-  return keys;
+  return Array.fromAsync(store.list({ prefix }), (entry) => entry.keyText());
 }
 
 test(

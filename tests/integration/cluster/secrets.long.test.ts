@@ -44,8 +44,7 @@ test(
     assert.deepEqual(await node.ends(), CONFIGURATION_REJECTED, node.logTail());
     assert.match(node.log(), /lacks key key-1, which the data may be encrypted with/);
     writeSecretly(node.keyRing, rotated);
-    node.start();
-    await cluster.isReady(node);
+    await cluster.start(node);
     assert.equal((await cluster.at(node).get("rotation/old"))?.text(), "sealed with key-1");
     t.diagnostic(await verify(cluster, load));
   }),
@@ -116,8 +115,7 @@ test(
     const restart = async (node: TestNode | undefined): Promise<void> => {
       assert.ok(node !== undefined);
       await node.terminate();
-      node.start();
-      await cluster.isReady(node);
+      await cluster.start(node);
     };
     const [first, second] = cluster.others(await cluster.leader());
     replaceSecretly(peerSecret, next + former);

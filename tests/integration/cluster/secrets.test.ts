@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { readUnlessDeleted } from "../../../node/testing/storage/open-database.ts";
@@ -23,12 +24,6 @@ function filesBelow(directory: string): readonly string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name));
-}
-
-async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(chunk);
-  return Buffer.concat(parts);
 }
 
 test(
@@ -68,7 +63,7 @@ test(
     await client.set("plain/erased", PLAINTEXT);
     await client.delete("plain/erased");
     const snapshots = await Promise.all(
-      cluster.nodes.map(async (node) => bytesOf((await cluster.at(node).snapshot()).body)),
+      cluster.nodes.map(async (node) => buffer((await cluster.at(node).snapshot()).body)),
     );
     for (const snapshot of snapshots) {
       assert.ok(snapshot.includes("plain/key-7"), "the snapshot holds the keys");

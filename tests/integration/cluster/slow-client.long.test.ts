@@ -1,12 +1,12 @@
 /** Tests that a client on a slow link can read and write the largest values with default limits. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { defaultLimits } from "@kvcluster/protocol";
+import { listenOn } from "../../listen.test-kit.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { Line } from "../linearizability/fault-network.test-kit.ts";
 
@@ -34,8 +34,7 @@ async function lay(t: TestContext, target: string, { up, down }: Lines): Promise
     server.close();
     for (const socket of sockets) socket.destroy();
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `http://127.0.0.1:${await listenOn(server)}`;
 }
 
 async function* pass(source: AsyncIterable<Buffer>, line: Line): AsyncGenerator<Buffer> {

@@ -48,8 +48,7 @@ test(
     const compactRevision = await compactTo(cluster, leader);
     load = await startLoad(cluster, { valueBytes: 1_000 });
     await load.progresses(200);
-    away.start();
-    await cluster.isReady(away);
+    await cluster.start(away);
     await load.progresses();
     const installed = await metric(away, "kvcluster_snapshots_installed_total");
     t.diagnostic(`${away.name} left at index ${leftAt}, history before ${compactRevision} is gone`);
@@ -98,8 +97,7 @@ if (isLong) {
           await cluster.at(leader).set("large", randomBytes(LARGE_VALUE_BYTES));
         }
         await isTrimmed(follower);
-        away.start();
-        await cluster.isReady(away);
+        await cluster.start(away);
         assert.equal(await metric(away, "kvcluster_snapshots_installed_total"), 0);
         await isTrimmed(leader);
       },

@@ -6,7 +6,6 @@ import { once } from "node:events";
 import { request } from "node:https";
 import { test } from "node:test";
 import { connect } from "node:tls";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { isLong } from "../../budget.test-kit.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { failures, startLoad, verify } from "../harness/load.test-kit.ts";
@@ -47,9 +46,8 @@ test(
   "a member forwards a drain request to another member over TLS with a private CA",
   DEADLINE,
   onCluster(async (cluster) => {
-    const secret = await readSecret(cluster.secrets.tokenSecret);
     const grants = [{ prefix: "", verbs: ["admin" as const] }];
-    const token = mintToken({ secret, subject: "tests", ttlSeconds: 60, grants });
+    const token = cluster.token("tests", grants, 60);
     const [first, second] = cluster.nodes;
     assert.ok(first && second);
     const url = `${first.clientAddress}/v1/cluster/members/${second.name}/drain?duration=1000`;
@@ -62,9 +60,7 @@ if (isLong) {
     "certificates are replaced and nodes restart without a failed request",
     DEADLINE,
     onCluster(async (cluster, t) => {
-      const secret = await readSecret(cluster.secrets.tokenSecret);
-      const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
-      const token = mintToken({ secret, subject: "tests", ttlSeconds: 3_600, grants });
+      const token = cluster.token("tests");
       const loops = cluster.nodes.flatMap(({ name, clientAddress: base }) =>
         [true, false].map((keepAlive) => {
           const send = viaAgent(
@@ -101,8 +97,7 @@ if (isLong) {
       for (const node of cluster.nodes) {
         assert.equal(await metric(node, 'kvcluster_auth_files_stale{source="certificate"}'), 0);
         await node.terminate();
-        node.start();
-        await cluster.isReady(node);
+        await cluster.start(node);
         await load.progresses();
       }
       t.diagnostic(await verify(cluster, load));

@@ -24,15 +24,13 @@ test(
     await load.progresses();
     for (const node of cluster.nodes) {
       await node.terminate();
-      node.start();
-      await cluster.isReady(node);
+      await cluster.start(node);
       await load.progresses();
     }
     const leader = await cluster.leader();
     await leader.kill();
     await load.progresses();
-    leader.start();
-    await cluster.isReady(leader);
+    await cluster.start(leader);
     await stopLoad(load);
     await client.put("end", "");
     const results = await Promise.all(watches);

@@ -1,9 +1,9 @@
 /** Tests the console's access page, which shows the permissions that a real node enforces. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { shareCluster } from "../harness/cluster.test-kit.ts";
 import {
   assertAccessible,
@@ -14,8 +14,7 @@ import {
   visit,
 } from "./browser.test-kit.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvcluster-policies-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = makeDirectory();
 const policiesFile = join(directory, "policies.json");
 const policies = [
   {

@@ -75,8 +75,7 @@ test(
     await keepShot(small, "cluster-actions-phone");
     // Restart the drained node, because the next test needs all nodes.
     await leader.terminate();
-    leader.start();
-    await cluster.isReady(leader);
+    await cluster.start(leader);
   }),
 );
 

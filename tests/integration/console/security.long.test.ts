@@ -1,9 +1,9 @@
 /** Certificates, encryption keys, limits and the audit log, as real nodes report them. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { shareCluster } from "../harness/cluster.test-kit.ts";
 import {
   assertAccessible,
@@ -14,8 +14,7 @@ import {
   visit,
 } from "./browser.test-kit.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvcluster-limits-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = makeDirectory();
 const policiesFile = join(directory, "policies.json");
 const limits = { requestsPerSecond: 500, bytesPerSecond: 10_485_760, watches: 50 };
 const match = { iss: "kvcluster", sub: "*" };

@@ -18,8 +18,7 @@ import {
 test("the cluster page shows all shards, and the members of one", DEADLINE, async (t) => {
   const store = new ShardedStore(3, { nodes: 1 });
   t.after(() => store.destroy());
-  await store.form();
-  await store.configure();
+  await store.start();
   for (const key of ["a/1", "b/1", "o/1", "u/1"]) await store.via(0).put(key, "x".repeat(4000));
   await store.move("o", 1);
   await store.move("u", 2);

@@ -81,8 +81,7 @@ test(
       assert.equal((await cluster.client().get("/service/shop/leader"))?.text(), "second");
 
       // Restart the killed store node first: Patroni 3.0.2 exits if its first etcd host is down.
-      leader.start();
-      await cluster.isReady(leader);
+      await cluster.start(leader);
       const again = await startPatroni(site, "first", endpoints);
       const follows = async () => (await again.query("TABLE orders")) === "1\n2";
       await eventually("the old primary follows the new one", follows);

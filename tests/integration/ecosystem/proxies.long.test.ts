@@ -1,11 +1,10 @@
 /** Runs the configurations of docs/operations/proxies.md in front of three nodes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { request } from "node:https";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
@@ -14,6 +13,7 @@ import { createCa, issueCertificate, validForDays } from "../../../local/src/ind
 import { frame, TestCall } from "../../../node/testing/api/grpc/etcd.ts";
 import { base64 } from "../../../node/testing/api/grpc/gateway.ts";
 import { putOf, watchOf } from "../../../node/testing/api/grpc/requests.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually, pause } from "../harness/polling.test-kit.ts";
 import { choosePort } from "../harness/ports.test-kit.ts";
@@ -226,8 +226,7 @@ test("the documented proxies pass large values and long streams", {
   concurrency: true,
 }, async (t) => {
   const commands = install();
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-proxies-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const write = (name: string, content: string): string => {
     writeFileSync(join(directory, name), content, { mode: 0o600 });
     return join(directory, name);

@@ -1,13 +1,13 @@
 /** Three nodes whose users have a password and one prefix each, and the programs that use them. */
 import assert from "node:assert/strict";
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { type Grant, USER_ISSUER } from "@kvcluster/protocol";
 import { generatePassword } from "../../../client/src/password.ts";
 import { createCa, issueCertificate, validForDays } from "../../../local/src/index.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { type ClusterOptions, runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
@@ -100,8 +100,7 @@ export async function onSite(
   setup: SiteOptions,
   scenario: (site: Site) => Promise<void>,
 ): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-ecosystem-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const write: Site["write"] = (name, content) => {
     const path = join(directory, name);
     const text = typeof content === "string" ? content : JSON.stringify(content);

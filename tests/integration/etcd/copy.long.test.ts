@@ -52,8 +52,7 @@ test(
       await first.prints(new RegExp(`revision ${await source.write(put("a"))}, lag: 0`));
       first.signal("SIGKILL");
       await first.exits(null);
-      leader.start();
-      await cluster.isReady(leader);
+      await cluster.start(leader);
 
       await source.write(remove("app/1"), put("large", "y".repeat(5000)));
       const base = await source.write(put("app/1/1"));

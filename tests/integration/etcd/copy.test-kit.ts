@@ -2,9 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
-import { mintToken } from "@kvcluster/client";
 import type { Verb } from "@kvcluster/protocol";
 import * as messages from "@kvcluster/protocol/etcd";
 import { EtcdClient } from "../../../cli/src/copy-etcd/etcd-client.ts";
@@ -17,9 +15,8 @@ function tokenOf(
   cluster: TestCluster,
   verbs: readonly Verb[] = ["read", "write", "admin"],
 ): string {
-  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
   const grants = [{ prefix: "", verbs }];
-  return mintToken({ secret, subject: verbs.join("-"), ttlSeconds: 3_600, grants });
+  return cluster.token(verbs.join("-"), grants);
 }
 
 export interface RunningKv {

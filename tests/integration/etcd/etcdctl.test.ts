@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
@@ -16,9 +15,8 @@ type Etcdctl = (...args: readonly string[]) => Promise<string>;
 const ACCOUNT = "system:serviceaccount:shop:app";
 
 async function environmentOf(cluster: TestCluster): Promise<NodeJS.ProcessEnv> {
-  const secret = await readSecret(cluster.secrets.tokenSecret);
   const grants = [{ prefix: "", verbs: ["read", "write", "admin"] as const }];
-  const token = mintToken({ secret, subject: ACCOUNT, ttlSeconds: 3_600, grants });
+  const token = cluster.token(ACCOUNT, grants);
   const endpoints = cluster.nodes.map(({ etcdAddress }) => etcdAddress).join(",");
   const { PATH } = process.env;
   return { PATH, ETCDCTL_ENDPOINTS: endpoints, ETCDCTL_USER: `${ACCOUNT}:${token}` };
@@ -67,8 +65,7 @@ test(
         await eventually(`a put without ${node.name}`, () =>
           etcdctl("put", "app/colour", `from ${node.name} on`),
         );
-        node.start();
-        await cluster.isReady(node);
+        await cluster.start(node);
       }
       await eventually("the watch has seen all", () => written.every((one) => seen.includes(one)));
       const values = seen.split("\n").filter((line) => line.startsWith("from "));

@@ -1,8 +1,6 @@
 /** HashKV on real members. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { mintToken } from "@kvcluster/client";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { readRing, rotate, sealWith, writeSecretly } from "../harness/key-ring.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
@@ -19,9 +17,8 @@ test(
         await client.batch(keys.map((key) => ({ type: "put", key, value: key })));
       }
       const { revision } = await client.put("large", "v".repeat(100_000));
-      const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
       const grants = [{ prefix: "", verbs: ["read", "write", "admin"] }] as const;
-      const authorization = mintToken({ secret, subject: "admin", ttlSeconds: 3_600, grants });
+      const authorization = cluster.token("admin", grants);
       const post = async ({ etcdAddress }: TestNode, path: string): Promise<string> => {
         const request = {
           method: "POST",

@@ -1,9 +1,7 @@
 /** 100,000 watches, and a revision with 250,000 deletes, on real nodes with a memory limit. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { type TestContext, test } from "node:test";
-import { mintToken } from "@kvcluster/client";
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -27,9 +25,7 @@ const LONG = { timeout: 900_000 };
 type WatchCall = TestCall<WatchRequest, WatchResponse>;
 
 function connectTo(cluster: TestCluster, node: TestNode) {
-  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
-  const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
-  const token = mintToken({ secret, subject: "watcher", ttlSeconds: 3_600, grants });
+  const token = cluster.token("watcher");
   const session = connect(`http://${node.etcdAddress}`, { maxSessionMemory: 500 });
   session.on("error", () => undefined);
   const headers = { ":method": "POST", "content-type": "application/grpc", "grpc-timeout": "1M" };

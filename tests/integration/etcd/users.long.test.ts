@@ -14,8 +14,9 @@ import {
   StatusRequest,
   StatusResponse,
 } from "@kvcluster/protocol/etcd";
-import { kv, makeDirectory } from "../../../cli/testing/cli.ts";
+import { kv } from "../../../cli/testing/cli.ts";
 import { TestCall } from "../../../node/testing/api/grpc/etcd.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -19,6 +19,7 @@ import { PeerCertificates } from "./peer-certificates.test-kit.ts";
 import { eventually, WAIT_MS, type WaitOptions } from "./polling.test-kit.ts";
 import { choosePort } from "./ports.test-kit.ts";
 
+const readWrite: KvClaim = [{ prefix: "", verbs: ["read", "write"] }];
 const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
 /** The directories of running clusters, which are removed even if the run is interrupted. */
@@ -104,8 +105,13 @@ export class TestCluster {
     await promisify(execFile)(process.execPath, [...tool, "--config", node.configFile], {
       env: {},
     });
-    node.start();
-    await this.isReady(node);
+    await this.start(node);
+  }
+
+  /** A token for `subject`, which by default allows reading and writing all keys for an hour. */
+  token(subject: string, grants: KvClaim = readWrite, ttlSeconds = 3_600): string {
+    const secret = Buffer.from(readFileSync(this.secrets.tokenSecret, "utf8").trim());
+    return mintToken({ secret, subject, ttlSeconds, grants });
   }
 
   /** A token that allows everything for two hours. */
@@ -218,6 +224,12 @@ export class TestCluster {
     };
     await eventually(`${node.name} is ready`, ask, options);
     assert.equal(node.unexpectedEnd, null, `${node.name} ended by itself`);
+  }
+
+  /** Starts a stopped node, and waits until it's ready. */
+  async start(node: TestNode): Promise<void> {
+    node.start();
+    await this.isReady(node);
   }
 
   async areReady(nodes: readonly TestNode[] = this.nodes): Promise<void> {

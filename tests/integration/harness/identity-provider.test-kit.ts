@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { Verb } from "@kvcluster/protocol";
 import Provider from "oidc-provider";
+import { listenOn } from "../../listen.test-kit.ts";
 import type { TestCluster } from "./cluster.test-kit.ts";
 import { type TestNode, trustedKey } from "./node.test-kit.ts";
 
@@ -28,8 +28,7 @@ export const CONSOLE_CLIENT_ID = "console";
 export async function startProvider(options: ProviderOptions): Promise<IdentityProvider> {
   const { tokenSeconds, consoleAddress } = options;
   const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const issuer = `http://127.0.0.1:${await listenOn(server)}`;
   const provider = new Provider(issuer, {
     clients: [
       {

@@ -2,10 +2,9 @@
  * Restarts nodes in turn while clients that never retry send requests, both through the balancer
  * and through a simulated Kubernetes Service.
  */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
-import { mintToken, readSecret } from "@kvcluster/client";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import { Balancer } from "../../../local/src/index.ts";
+import { listenOn } from "../../listen.test-kit.ts";
 import type { OrdinaryClient, Target } from "../ordinary-clients/ordinary-client.test-kit.ts";
 import type { TestCluster } from "./cluster.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
@@ -28,9 +27,9 @@ class Service {
   }
 
   async start(): Promise<string> {
-    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    const port = await listenOn(this.#server);
     const { protocol } = new URL(this.#ready[0]?.clientAddress ?? "");
-    return `${protocol}//127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    return `${protocol}//127.0.0.1:${port}`;
   }
 
   leave(node: TestNode): void {
@@ -67,8 +66,7 @@ class Service {
 async function restart(cluster: TestCluster, service: Service, node: TestNode): Promise<void> {
   service.leave(node);
   await node.terminate();
-  node.start();
-  await cluster.isReady(node);
+  await cluster.start(node);
   service.join(node);
 }
 
@@ -78,9 +76,8 @@ export async function restartInTurn(
   restarts: number,
   startClients: (target: Target, prefix: string) => readonly OrdinaryClient[],
 ): Promise<readonly OrdinaryClient[]> {
-  const secret = await readSecret(cluster.secrets.tokenSecret);
   const grants = [{ prefix: "ordinary/", verbs: ["read", "write"] }] as const;
-  const token = mintToken({ secret, subject: "ordinary", ttlSeconds: 36_000, grants });
+  const token = cluster.token("ordinary", grants, 36_000);
   const nodes = cluster.nodes.map((node) => node.clientAddress);
   const balancer = new Balancer({ host: "127.0.0.1", port: 0, nodes });
   await balancer.start();

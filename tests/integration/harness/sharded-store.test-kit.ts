@@ -42,6 +42,12 @@ export class ShardedStore {
     await Promise.all(this.shards.map((shard) => shard.form()));
   }
 
+  /** Starts each shard's cluster, and joins them into one sharded store. */
+  async start(): Promise<void> {
+    await this.form();
+    await this.configure();
+  }
+
   /** A client of all nodes, which retries. */
   client(limits: KVStoreClientOptions["limits"] = {}): KVStoreClient {
     return this.shard(0).client(this.nodes, limits);

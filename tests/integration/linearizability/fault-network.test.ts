@@ -1,8 +1,9 @@
 /** Tests that the fault-injecting network disturbs one direction of a link, and then heals it. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { listenOn } from "../../listen.test-kit.ts";
 import { eventually, pause } from "../harness/polling.test-kit.ts";
 import { FaultNetwork, Line } from "./fault-network.test-kit.ts";
 
@@ -27,9 +28,7 @@ async function startNode(t: TestContext): Promise<Node> {
       node.ended += 1;
     });
   });
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
+  const port = await listenOn(server);
   const node: Node = { server, address: `127.0.0.1:${port}`, received: "", ended: 0 };
   t.after(() => {
     server.close();

@@ -200,8 +200,7 @@ async function lagBehindLog(scene: Scene): Promise<void> {
     },
     { withinMs: LOG_KEPT_MS_MAX },
   );
-  node.start();
-  await cluster.isReady(node);
+  await cluster.start(node);
   const installed = await metric(node, "kvcluster_snapshots_installed_total");
   assert.ok(installed >= 1, `${node.name} caught up without a snapshot`);
 }

@@ -3,10 +3,10 @@
  * can be partitioned and disks whose power can be cut.
  */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { KVStoreClient, mintToken } from "@kvcluster/client";
+import { KVStoreClient } from "@kvcluster/client";
 import { Balancer } from "../../../local/src/index.ts";
 import { TestCluster } from "../harness/cluster.test-kit.ts";
 import { lockWithEtcd } from "../harness/etcd-lock.test-kit.ts";
@@ -83,9 +83,8 @@ export class Site {
     const nodes = this.cluster.nodes.map((node) => node.clientAddress);
     this.#balancer = new Balancer({ host: "127.0.0.1", port: 0, nodes });
     await this.#balancer.start();
-    const secret = Buffer.from(readFileSync(this.cluster.secrets.tokenSecret, "utf8").trim());
     const grants = [{ prefix: "", verbs: ["read", "write", "admin"] }] as const;
-    this.#token = mintToken({ secret, subject: "tests", ttlSeconds: DAY_SECONDS, grants });
+    this.#token = this.cluster.token("tests", grants, DAY_SECONDS);
   }
 
   get balancerAddress(): string {

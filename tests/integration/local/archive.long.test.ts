@@ -8,6 +8,8 @@ import { fileURLToPath } from "node:url";
 import type { KVStoreClient } from "@kvcluster/client";
 import { liveEntries } from "../../../cli/src/backup/prefix-plan.ts";
 import { runCli } from "../../../cli/src/program.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
 import {
   connect,
   contentsOf,
@@ -16,13 +18,7 @@ import {
   recoveryKeyOf,
   shellOf,
 } from "./archived.test-kit.ts";
-import {
-  type Environment,
-  eventually,
-  kv,
-  type LocalRun,
-  makeDirectory,
-} from "./launched.test-kit.ts";
+import { type Environment, kv, type LocalRun } from "./launched.test-kit.ts";
 
 /** Writes 1,200 keys: directories, keys that are partitions of their own, and binary keys. */
 async function fill(client: KVStoreClient): Promise<void> {

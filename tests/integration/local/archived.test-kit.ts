@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import {
   chooseShardedPorts,
   type Environment,
   kv,
   type LocalRun,
-  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 
@@ -41,9 +41,8 @@ export async function outputOf(local: LocalRun, command: string): Promise<string
 }
 
 export async function contentsOf(client: KVStoreClient): Promise<string[]> {
-  const rows: string[] = [];
-  for await (const entry of client.list()) {
-    rows.push(`${Buffer.from(entry.key).toString("latin1")}=${entry.text()}`);
-  }
-  return rows;
+  return Array.fromAsync(
+    client.list(),
+    (entry) => `${Buffer.from(entry.key).toString("latin1")}=${entry.text()}`,
+  );
 }

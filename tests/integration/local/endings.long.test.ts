@@ -4,14 +4,9 @@ import { mkdirSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { request } from "undici";
-import {
-  chooseClusterPorts,
-  eventually,
-  isAlive,
-  type LocalRun,
-  makeDirectory,
-  run,
-} from "./launched.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { chooseClusterPorts, isAlive, type LocalRun, run } from "./launched.test-kit.ts";
 
 async function start(directory: string, env = {}): Promise<LocalRun> {
   const local = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1", ...env });

@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
+import { listenOn } from "../../listen.test-kit.ts";
 import { programOf } from "../../program.test-kit.ts";
 import { choosePorts } from "../harness/ports.test-kit.ts";
 
@@ -27,19 +27,9 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** A directory that is removed when the tests of the file are over. */
-export function makeDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-local-"));
-  after(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
-
 export async function listen(port: number): Promise<Server> {
   const server = createServer();
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(port, "127.0.0.1", resolve);
-  });
+  await listenOn(server, port);
   return server;
 }
 
@@ -199,17 +189,5 @@ export function isAlive(pid: number): boolean {
     return true;
   } catch {
     return false;
-  }
-}
-
-/** Polls until a condition holds. @throws with its description, after one minute */
-export async function eventually(
-  question: string,
-  holds: () => boolean | Promise<boolean>,
-): Promise<void> {
-  const deadlineMs = performance.now() + 60_000;
-  while (!(await holds())) {
-    if (performance.now() > deadlineMs) assert.fail(`not within a minute: ${question}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }

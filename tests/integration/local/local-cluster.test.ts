@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { request } from "undici";
 import { isLong } from "../../budget.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
 import {
   chooseClusterPorts,
   type Environment,
-  eventually,
   isAlive,
   kv,
   type LocalRun,
-  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 

@@ -5,15 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
 import { generateKeyRing } from "../../../node/src/crypto/index.ts";
-import {
-  chooseClusterPorts,
-  type Environment,
-  eventually,
-  isAlive,
-  kv,
-  makeDirectory,
-  run,
-} from "./launched.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { chooseClusterPorts, type Environment, isAlive, kv, run } from "./launched.test-kit.ts";
 
 const KEYS = 50;
 

@@ -11,12 +11,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import {
   chooseClusterPorts,
   closeServer,
   type Environment,
   listen,
-  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 

@@ -5,13 +5,13 @@ import { cpSync, existsSync, readFileSync, truncateSync, writeFileSync } from "n
 import { join } from "node:path";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
 import {
   chooseClusterPorts,
   type Environment,
-  eventually,
   kv,
   type LocalRun,
-  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 

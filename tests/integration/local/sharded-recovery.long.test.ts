@@ -5,8 +5,9 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { archived } from "../archive/archive.test-kit.ts";
-import { chooseShardedPorts, type LocalRun, makeDirectory, run } from "./launched.test-kit.ts";
+import { chooseShardedPorts, type LocalRun, run } from "./launched.test-kit.ts";
 
 const KEYS = ["a/key", "z/key"];
 
@@ -17,8 +18,7 @@ async function connect(local: LocalRun): Promise<KVStoreClient> {
 
 async function verifyAndStop(local: LocalRun): Promise<void> {
   await using client = await connect(local);
-  const keys: string[] = [];
-  for await (const entry of client.list({})) keys.push(entry.keyText());
+  const keys = await Array.fromAsync(client.list({}), (entry) => entry.keyText());
   assert.deepEqual(keys, KEYS);
   for (const [shard, key] of KEYS.entries())
     assert.equal((await client.put(key, "")).revision % 16, shard);

@@ -3,14 +3,10 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { type Entry, KVStoreClient } from "@kvcluster/client";
-import {
-  chooseShardedPorts,
-  eventually,
-  type LocalRun,
-  makeDirectory,
-  run,
-} from "./launched.test-kit.ts";
+import { KVStoreClient } from "@kvcluster/client";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { chooseShardedPorts, type LocalRun, run } from "./launched.test-kit.ts";
 
 const data = makeDirectory();
 const ports = await chooseShardedPorts();
@@ -29,8 +25,7 @@ function start(shards = "", nodes = "1"): LocalRun {
 async function verifyAndStop(launched: LocalRun, shards: number): Promise<void> {
   await launched.isUp();
   assert.doesNotMatch(launched.output, /unexpected response/);
-  const entries: Entry[] = [];
-  for await (const entry of client.list()) entries.push(entry);
+  const entries = await Array.fromAsync(client.list());
   assert.deepEqual(
     entries.map((entry) => entry.text()),
     keys.map(valueFor),

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { chooseClusterPorts, kv, type LocalRun, makeDirectory, run } from "./launched.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { chooseClusterPorts, kv, type LocalRun, run } from "./launched.test-kit.ts";
 
 test("a local cluster switches to TLS and back, and keeps its data", async () => {
   const directory = join(makeDirectory(), "data");

@@ -6,7 +6,8 @@ import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readExamples, toPattern } from "../../documented-commands.test-kit.ts";
-import { chooseClusterPorts, type Environment, makeDirectory, run } from "./launched.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
+import { chooseClusterPorts, type Environment, run } from "./launched.test-kit.ts";
 
 interface Shell {
   readonly cwd: string;

@@ -3,11 +3,11 @@
  * before any node crashes, accept deletes, free their space by itself, and then accept puts again.
  */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { hashesAgree } from "../harness/verify.test-kit.ts";
@@ -56,7 +56,7 @@ function freeMiB(cluster: TestCluster): readonly number[] {
 test("a store with full disks accepts deletes, frees their space, and accepts puts again", {
   timeout: 600_000,
 }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-full-"));
+  const directory = makeDirectory();
   const disks: PowerLossDisk[] = [];
   try {
     const dataDirs: Record<string, string> = {};
@@ -83,6 +83,5 @@ test("a store with full disks accepts deletes, frees their space, and accepts pu
     await runScenario(t, scenario, { dataDirs });
   } finally {
     for (const disk of disks) disk.remove();
-    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -6,16 +6,14 @@ import {
   fdatasyncSync,
   fsyncSync,
   mkdirSync,
-  mkdtempSync,
   openSync,
   readFileSync,
-  rmSync,
   writeSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
 
 function syncDirectory(directory: string): void {
@@ -32,7 +30,7 @@ function write(path: string, text: string, { isSynced }: { readonly isSynced: bo
 }
 
 test("power loss keeps what was synced and drops what was not", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
+  const directory = makeDirectory();
   const disk = new PowerLossDisk(directory);
   try {
     mkdirSync(disk.data);
@@ -53,12 +51,11 @@ test("power loss keeps what was synced and drops what was not", async () => {
     assert.equal(readFileSync(file, "utf8"), "synced,again");
   } finally {
     disk.remove();
-    rmSync(directory, { recursive: true, force: true });
   }
 });
 
 test("a frozen disk blocks writes until it's thawed", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
+  const directory = makeDirectory();
   const disk = new PowerLossDisk(directory);
   try {
     mkdirSync(disk.data);
@@ -78,6 +75,5 @@ test("a frozen disk blocks writes until it's thawed", async () => {
     await (await opening).close();
   } finally {
     disk.remove();
-    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -5,13 +5,13 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { isLong, seed } from "../../budget.test-kit.ts";
 import { Random } from "../../simulation/random.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
 
 const WRITER = join(import.meta.dirname, "state-writer.test-kit.ts");
@@ -54,7 +54,7 @@ class Writer {
 }
 
 test("the state machine keeps all synced entries through repeated power cuts under write load", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
+  const directory = makeDirectory();
   const disk = new PowerLossDisk(directory);
   const random = new Random(seed);
   let writer: Writer | null = null;
@@ -75,6 +75,5 @@ test("the state machine keeps all synced entries through repeated power cuts und
   } finally {
     await writer?.kill();
     disk.remove();
-    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -1,18 +1,16 @@
 /** Tests `kv` as a single executable. Downloads Node from npm unless this one can be embedded. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { promisify } from "node:util";
-import { mintToken } from "@kvcluster/client";
 import { HOST_PLATFORM } from "../../../scripts/node-runtime.js";
 import { makeExecutable } from "../../../scripts/packages.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kv-executable-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = makeDirectory();
 
 let executable = "";
 before(async () => {
@@ -24,10 +22,8 @@ test(
   DEADLINE,
   onCluster(
     async (cluster) => {
-      const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
-      const grants = [{ prefix: "", verbs: ["read" as const, "write" as const] }];
       const tokenFile = join(directory, "token");
-      const token = mintToken({ secret, subject: "user", ttlSeconds: 3_600, grants });
+      const token = cluster.token("user");
       writeFileSync(tokenFile, token, { mode: 0o600 });
       const endpoints = cluster.nodes.map((node) => node.clientAddress).join();
       const env = { KV_ENDPOINTS: endpoints, KV_TOKEN_FILE: tokenFile };

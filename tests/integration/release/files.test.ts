@@ -2,17 +2,16 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { generateKeyPairSync, verify } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { makeRelease } from "../../../scripts/release.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 
 const scripts = join(import.meta.dirname, "../../../scripts");
 
 test("a release is reproducible, is signed, and refers to the configured registry", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-release-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = makeDirectory(t);
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
   const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
   const options = {

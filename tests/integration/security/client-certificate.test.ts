@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type RequestOptions, request } from "node:https";
-import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
@@ -10,6 +9,7 @@ import { certificateSource } from "../../../node/src/auth/certificate.ts";
 import { keySetDownload } from "../../../node/src/auth/tokens/jwks-download.ts";
 import type { TlsConfig } from "../../../node/src/config/index.ts";
 import { makeRecordingLog } from "../../../node/testing/auth/auth.ts";
+import { listenOn } from "../../listen.test-kit.ts";
 import { TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { CertificateDirectory, expired } from "./certificates.test-kit.ts";
@@ -77,9 +77,8 @@ test(
   DEADLINE,
   async (t) => {
     const files = await CertificateDirectory.make();
-    const issuer = createServer(await files.issue()).listen(0, "127.0.0.1");
+    const issuer = createServer(await files.issue());
     t.after(() => issuer.close().closeAllConnections());
-    await once(issuer, "listening");
     const clientCaFile = files.add("ca.pem", files.ca.cert);
     const tls = { ...files.settings["tls"], clientCaFile, identityCaFile: "" };
     const ports = {
@@ -88,7 +87,7 @@ test(
       failures: { counts: () => new Map() },
     };
     (await certificateSource(tls as TlsConfig, ports).read()).make();
-    const url = `https://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`;
+    const url = `https://127.0.0.1:${await listenOn(issuer)}/keys`;
     await assert.rejects(keySetDownload(url, ports)(), /unable to verify/);
   },
 );

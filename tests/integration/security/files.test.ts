@@ -4,20 +4,19 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { readSecretFile, readTextFile } from "../../../node/src/auth/auth-files.ts";
 import { grantsOfPolicies, parsePolicies } from "../../../node/src/auth/policies/policies.ts";
 import { ConfigError, loadConfig } from "../../../node/src/config/index.ts";
 import { loadKeyRing, parseKeyRing } from "../../../node/src/crypto/key-ring.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { TestCluster } from "../harness/cluster.test-kit.ts";
 import { type Secrets, type Settings, TestNode } from "../harness/node.test-kit.ts";
 import { DEADLINE } from "./target.test-kit.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvcluster-files-"));
-after(() => rmSync(directory, { recursive: true, force: true }));
+const directory = makeDirectory();
 
 function inDirectory(name: string): string {
   return join(directory, name);

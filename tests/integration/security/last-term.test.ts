@@ -5,22 +5,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toTerm } from "../../../node/src/raft/index.ts";
-import { readMember } from "../../../node/src/storage/data-dir/member-files.ts";
-import { realFiles } from "../../../node/src/storage/files.ts";
-import { SegmentedLog } from "../../../node/src/storage/log/log.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
+import { openLog } from "../harness/stopped-log.test-kit.ts";
 
 function raiseTerm(dataDir: string): void {
-  const member = `${dataDir}/member`;
-  const log = SegmentedLog.open(realFiles, `${member}/log`, {
-    clusterId: readMember(realFiles, member).identity.clusterId,
-    segmentBytes: 2 ** 26,
-    zeroFillBytes: 2 ** 20,
-    tailBytesMax: 0,
-    random: Math.random,
-    onNotice: () => undefined,
-  });
+  const log = openLog(dataDir);
   log.append({ currentTerm: toTerm(Number.MAX_SAFE_INTEGER), votedFor: null }, []);
   log.close();
 }

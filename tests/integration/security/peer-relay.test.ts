@@ -4,16 +4,15 @@
  * TLS records.
  */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { mintToken } from "@kvcluster/client";
 import { encodeCommand } from "../../../node/src/kv/index.ts";
 import { type ClusterId, toClusterId, toNodeId, toTerm } from "../../../node/src/raft/index.ts";
 import type { PeerMessage } from "../../../node/src/replica/index.ts";
 import { writePeerMessage } from "../../../node/src/transport/codec/peer-message.ts";
 import { encodeFrame, route } from "../../../node/src/transport/connection/frame.ts";
-import { boundPort, parseAddress } from "../../../node/src/transport/options.ts";
+import { parseAddress } from "../../../node/src/transport/options.ts";
+import { listenOn } from "../../listen.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
@@ -85,13 +84,12 @@ async function startRelay(
       });
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => {
     server.close();
     for (const socket of sockets) socket.destroy();
   });
   return {
-    address: `127.0.0.1:${boundPort(server)}`,
+    address: `127.0.0.1:${await listenOn(server)}`,
     get rejected() {
       return rejected;
     },
@@ -126,9 +124,8 @@ function forgeries(way: Way, term: number): readonly Uint8Array[] {
 }
 
 async function redirect(cluster: TestCluster, memberId: number, peerAddress: string) {
-  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
   const grants = [{ prefix: "", verbs: ["admin" as const] }];
-  const token = mintToken({ secret, subject: "attacker", ttlSeconds: 600, grants });
+  const token = cluster.token("attacker", grants);
   const leader = await cluster.leader();
   const response = await fetch(`${leader.clientAddress}/v1/cluster/members/${memberId}`, {
     method: "PATCH",

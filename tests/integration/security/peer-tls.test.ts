@@ -20,7 +20,8 @@ import {
   type HandshakeOutcome,
 } from "../../../node/src/transport/connection/handshake-socket.ts";
 import { SecureSockets } from "../../../node/src/transport/connection/tls.ts";
-import { boundPort, type HostPort, parseAddress } from "../../../node/src/transport/options.ts";
+import { type HostPort, parseAddress } from "../../../node/src/transport/options.ts";
+import { listenOn } from "../../listen.test-kit.ts";
 import { peerUri } from "../harness/peer-certificates.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { expired, notYetValid } from "./certificates.test-kit.ts";
@@ -178,12 +179,11 @@ async function startRelay(t: TestContext): Promise<HostPort> {
       one.pipe(other);
     }
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => {
     server.close();
     for (const socket of sockets) socket.destroy();
   });
-  return { host: "127.0.0.1", port: boundPort(server) };
+  return { host: "127.0.0.1", port: await listenOn(server) };
 }
 
 test(
@@ -204,9 +204,8 @@ test("a node never proves its secret to a peer with another member's certificate
         received += length;
       });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
-  const at = { host: "127.0.0.1", port: boundPort(server) };
+  const at = { host: "127.0.0.1", port: await listenOn(server) };
   const outcome = await attack(t, { shows: await issue(MEMBER), at });
   assert.ok(outcome.type === "rejected" && outcome.reason === "badCertificate");
   assert.match(outcome.detail, /must name kvcluster:\/\/tests\/node-1, and names .*node-3/);
@@ -219,9 +218,8 @@ test("a node doesn't fall back to plain text when an attacker aborts the TLS han
     connections += 1;
     socket.once("data", () => socket.destroy());
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
-  const at = { host: "127.0.0.1", port: boundPort(server) };
+  const at = { host: "127.0.0.1", port: await listenOn(server) };
   const outcome = await attack(t, { shows: await issue(MEMBER), at });
   assert.ok(outcome.type === "rejected" && outcome.reason === "tlsFailed");
   assert.equal(connections, 1);

@@ -11,8 +11,7 @@ test("a canceled move makes kv fail, and a move survives a node's restart", DEAD
   const store = new ShardedStore(2, { nodes: 1 });
   t.after(() => store.destroy());
   await store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     for (let at = 0; at < 100; at += 1) await store.via(0).put(`b/${at}`, "x".repeat(500_000));
     const [home, target] = [store.shard(0).node("node-1"), store.shard(1).node("s1-node-1")];
     const env = { KV_ENDPOINTS: home.clientAddress, KV_TOKEN: await store.shard(0).adminToken() };
@@ -47,8 +46,7 @@ test(
     const store = new ShardedStore(2, { nodes: 1 });
     t.after(() => store.destroy());
     await store.check(async () => {
-      await store.form();
-      await store.configure();
+      await store.start();
       const [home, shard] = [store.shard(0).node("node-1"), store.shard(1)];
       const env = { KV_ENDPOINTS: home.clientAddress, KV_TOKEN: await shard.adminToken() };
       const run = async (line: string): Promise<string> => {

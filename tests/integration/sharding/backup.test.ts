@@ -25,8 +25,7 @@ let saved: readonly string[] = [];
 
 before(() =>
   store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     await store.move("b/", 1);
     await store.via(0).put("m/large", LARGE);
     lease = await grant(3_600_000);
@@ -68,9 +67,7 @@ async function backUp(via: number): Promise<{ bytes: Buffer; keys: readonly stri
 }
 
 async function listKeys(via = 0): Promise<readonly string[]> {
-  const keys: string[] = [];
-  for await (const entry of store.via(via).list({})) keys.push(entry.keyText());
-  return keys;
+  return Array.fromAsync(store.via(via).list({}), (entry) => entry.keyText());
 }
 
 async function wipe(): Promise<void> {

@@ -14,8 +14,7 @@ after(async () => {
 
 test("a node that can't reach another shard ends its watches on that shard's keys", DEADLINE, () =>
   store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     await store.move("c/", 2);
     const headers = { authorization: `Bearer ${await store.shard(0).adminToken()}` };
     const { clientAddress } = store.shard(1).node("s1-node-1");

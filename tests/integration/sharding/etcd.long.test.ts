@@ -1,7 +1,6 @@
 /** etcd's API and its JSON gateway on a sharded store. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { WatchCreateRequest, type WatchResponse } from "@kvcluster/protocol/etcd";
 import { base64, GatewayClient } from "../../../node/testing/api/grpc/gateway.ts";
 import { GrpcClient } from "../etcd/grpc-client.test-kit.ts";
@@ -16,14 +15,12 @@ let token = "";
 
 before(() =>
   store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     await store.move("b/", 1);
     await store.move("c/", 2);
     // Grants only some prefixes, so that renewing a lease must check access to the lease's keys.
     const grants = [..."abclm"].map((prefix) => ({ prefix, verbs: ["read", "write"] as const }));
-    const secret = await readSecret(store.shard(0).secrets.tokenSecret);
-    token = mintToken({ secret, subject: "tests", ttlSeconds: 7200, grants });
+    token = store.shard(0).token("tests", grants, 7200);
   }),
 );
 after(() => store.destroy());

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { minutes, seed } from "../../budget.test-kit.ts";
 import { Random } from "../../simulation/random.test-kit.ts";
 import { ConstantMoves } from "../harness/constant-moves.test-kit.ts";
@@ -49,9 +48,8 @@ const within = deal(faultsWithinShard, random.fork("within"));
 const between = deal(faultsBetweenShards, random.fork("between"));
 
 async function connect(): Promise<RoundClients> {
-  const secret = await readSecret(store.shard(0).secrets.tokenSecret);
   const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
-  const token = mintToken({ secret, subject: "tests", ttlSeconds: 86_400, grants });
+  const token = store.shard(0).token("tests", grants, 86_400);
   const product = store.client();
   const watching = store.shards.map((shard) => shard.client());
   const locking = store.shards.flatMap((shard): TakeLock[] => {

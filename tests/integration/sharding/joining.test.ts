@@ -1,7 +1,6 @@
 /** A second shard joins, is recovered and leaves. Each test continues where the last one ended. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { DRY_RUN_CLIENTS_MAX } from "../../../node/src/shards/routing/dry-run.ts";
 import { base64, GatewayClient } from "../../../node/testing/api/grpc/gateway.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
@@ -26,9 +25,8 @@ async function noted(): Promise<readonly string[]> {
 }
 
 async function readBothWithEtcd(subject: string): Promise<void> {
-  const secret = await readSecret(store.shard(0).secrets.tokenSecret);
   const grants = [{ prefix: "", verbs: ["read"] as const }];
-  const authorization = mintToken({ secret, subject, ttlSeconds: 600, grants });
+  const authorization = store.shard(0).token(subject, grants);
   using client = new GatewayClient(nodeOf(store, 0).etcdAddress, { authorization });
   const success = PUTS.map(({ key }) => ({ request_range: { key: base64(key) } }));
   assert.equal((await client.call("kv/txn", { success })).succeeded, true);

@@ -34,8 +34,7 @@ test(
     const store = new ShardedStore(3, { nodes: 1, settings: { auth } });
     t.after(() => store.destroy());
     await store.check(async () => {
-      await store.form();
-      await store.configure();
+      await store.start();
       const [home, other, absent] = store.nodes;
       assert.ok(home && other && absent);
       const logIn = async (): Promise<string> => {
@@ -52,8 +51,7 @@ test(
       });
       assert.deepEqual([await statusAt(home, used), await statusAt(home, idle)], [200, 401]);
 
-      absent.start();
-      await store.shard(2).isReady(absent);
+      await store.shard(2).start(absent);
       assert.deepEqual([await statusAt(absent, used), await statusAt(absent, idle)], [200, 401]);
 
       // Kills all nodes and restarts one, which must accept the login token without the others.

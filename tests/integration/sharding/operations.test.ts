@@ -12,8 +12,7 @@ const LARGE = "x".repeat(5000);
 
 before(() =>
   store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     await store.move("b", 1);
     await store.move("c", 2);
   }),
@@ -24,14 +23,10 @@ function scenario(title: string, run: () => Promise<void>): void {
   test(title, DEADLINE, () => store.check(run));
 }
 
-async function collect<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
-  const all: T[] = [];
-  for await (const item of items) all.push(item);
-  return all;
-}
-
 async function listed(client: KVStoreClient, options: ListOptions): Promise<readonly string[]> {
-  return (await collect(client.list(options))).map((one) => `${one.keyText()}=${one.text()}`);
+  return (await Array.fromAsync(client.list(options))).map(
+    (one) => `${one.keyText()}=${one.text()}`,
+  );
 }
 
 async function http(shard: number, path: string, init: RequestInit = {}): Promise<Response> {
@@ -60,9 +55,11 @@ scenario(
     const { value: page } = await pages.next();
     assert.equal(page?.count, 3);
     await store.via(0).put("c/2", "later");
-    const rest = (await collect(pages)).map(({ entries }) => entries.map((one) => one.keyText()));
+    const rest = (await Array.fromAsync(pages)).map(({ entries }) =>
+      entries.map((one) => one.keyText()),
+    );
     assert.deepEqual(rest, [["b/1"], ["c/1"]]);
-    const [grouped] = await collect(store.via(2).pages({ delimiter: "/" }));
+    const [grouped] = await Array.fromAsync(store.via(2).pages({ delimiter: "/" }));
     assert.deepEqual(
       grouped?.prefixes.map((one) => Buffer.from(one).toString()),
       ["a/", "b/", "c/"],

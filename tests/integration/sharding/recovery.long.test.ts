@@ -13,8 +13,7 @@ const expected: Record<string, string> = {};
 
 before(() =>
   store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     for (const shard of [1, 2]) await store.move(`${shard}/`, shard);
     for (const shard of [0, 1, 2]) await put(`${shard}/key`, "first");
   }),

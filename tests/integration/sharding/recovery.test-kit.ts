@@ -33,8 +33,7 @@ export async function salvage(store: ShardedStore, shard: number): Promise<void>
   const words = [tool, "restore-snapshot", "--salvage", survivor, "--config", node.configFile];
   await promisify(execFile)(process.execPath, words, { env: {} });
   rmSync(survivor, { recursive: true });
-  node.start();
-  await store.shard(shard).isReady(node);
+  await store.shard(shard).start(node);
 }
 
 /** Requests shard recovery once, and asserts that the response lists the new clusters. */

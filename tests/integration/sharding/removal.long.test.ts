@@ -11,8 +11,7 @@ const viaRemoved = () => store.shard(0).at(removed.node("s1-node-1"));
 
 before(() =>
   store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     await store.move("b/", 1);
   }),
 );

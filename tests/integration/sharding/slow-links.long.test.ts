@@ -14,8 +14,7 @@ after(async () => {
 
 test("a key range moves to another shard even if a slow link makes the first pause of its writes time out", () =>
   store.check(async () => {
-    await store.form();
-    await store.configure();
+    await store.start();
     await store.via(0).put("a/k", "value");
     network.set("s1-node-1", "node-1", { type: "delayed", delayMs: 200 });
     await store.move("a/", 1);

@@ -1,14 +1,15 @@
 /** Writes over several partitions: `atomic=false`, and the commands of `kv` that need them. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
-import { type BatchItem, type Entry, mintToken } from "@kvcluster/client";
+import type { BatchItem, Entry } from "@kvcluster/client";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { prepareMove, put } from "../etcd/copy.test-kit.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
-import { kv, makeDirectory } from "../local/launched.test-kit.ts";
+import { kv } from "../local/launched.test-kit.ts";
 
 const SPLIT = { atomic: false };
 const DELETE_MAX = 1000;
@@ -47,9 +48,7 @@ function numbered(prefix: string, length: number): readonly string[] {
 }
 
 async function entries(): Promise<Entry[]> {
-  const all: Entry[] = [];
-  for await (const entry of store.via(0).list()) all.push(entry);
-  return all;
+  return Array.fromAsync(store.via(0).list());
 }
 
 scenario(
@@ -80,10 +79,9 @@ scenario(
 scenario("an invalid or forbidden request changes no partition", async () => {
   const client = store.via(0);
   await assert.rejects(client.batch(puts("p/a", "p/b", "p/b"), SPLIT), { code: "DUPLICATE_KEY" });
-  const secret = Buffer.from(readFileSync(store.shard(0).secrets.tokenSecret, "utf8").trim());
   const send = async (prefix: string, second: object, more: object = {}): Promise<unknown> => {
     const grants = [{ prefix, verbs: ["write"] }] as const;
-    const token = mintToken({ secret, subject: "anna", ttlSeconds: 600, grants });
+    const token = store.shard(0).token("anna", grants);
     const authorization = `Bearer ${token}`;
     const first = { type: "put", key: "p/a", value: "" };
     const response = await fetch(`${store.nodes[0]?.clientAddress}/v1/batch?atomic=false`, {

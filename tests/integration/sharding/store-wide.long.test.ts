@@ -22,8 +22,7 @@ function scenario(title: string, settings: Settings, run: Scenario): void {
     const store = new ShardedStore(2, { nodes: 1, settings });
     t.after(() => store.destroy());
     await store.check(async () => {
-      await store.form();
-      await store.configure();
+      await store.start();
       await store.move("b/", 1);
       await run(store, [store.shard(0).node("node-1"), store.shard(1).node("s1-node-1")]);
     });
@@ -120,8 +119,7 @@ scenario(
     for (const { keyRing } of store.nodes)
       writeSecretly(keyRing, { ...ring, keys: { "key-2": ring.keys["key-2"] } });
     await restart(store);
-    const values: string[] = [];
-    for await (const entry of store.via(1).list()) values.push(entry.text());
+    const values = await Array.fromAsync(store.via(1).list(), (entry) => entry.text());
     assert.equal(values.join(""), "v".repeat(302));
   },
 );

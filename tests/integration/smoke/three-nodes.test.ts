@@ -18,8 +18,7 @@ test(
     await cluster.leader(survivors);
     await cluster.client(survivors).set("smoke/after", "two");
 
-    leader.start();
-    await cluster.isReady(leader);
+    await cluster.start(leader);
     const restarted = cluster.client([leader]);
     assert.equal((await restarted.get("smoke/before"))?.text(), "one");
     assert.equal((await restarted.get("smoke/after"))?.text(), "two");

@@ -5,10 +5,9 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { grafanaDashboard } from "../../../operator/src/model/desired/monitoring/dashboard.ts";
 import {
   clusterRuleGroups,
@@ -19,6 +18,7 @@ import {
 } from "../../../operator/src/model/index.ts";
 import { inputsWith } from "../../../operator/testing/model/desired.ts";
 import { draw } from "../../budget.test-kit.ts";
+import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { findEngine } from "../harness/kind.test-kit.ts";
 import { mustRun, type Ran, run } from "../harness/kube.test-kit.ts";
 import {
@@ -36,8 +36,7 @@ import {
   scenarios,
 } from "./alert-scenarios.test-kit.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvcluster-alerts-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = makeDirectory();
 
 /** Writes a file for promtool as JSON, which is also valid YAML. */
 function write(name: string, content: Json): string {

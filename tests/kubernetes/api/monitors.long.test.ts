@@ -16,20 +16,10 @@ import {
   type KVCluster,
 } from "../../../operator/src/model/index.ts";
 import { atApiServer } from "./api-server.test-kit.ts";
+import { pathOf } from "./children.test-kit.ts";
 import { fullSpec, put, shardedSpec } from "./specs.test-kit.ts";
 
 const server = atApiServer("monitors");
-
-const plurals: Readonly<Record<string, string>> = {
-  ServiceMonitor: "servicemonitors",
-  PrometheusRule: "prometheusrules",
-  ConfigMap: "configmaps",
-};
-
-function pathOf({ apiVersion, kind, metadata }: KubeObject): string {
-  const group = apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
-  return `${group}/namespaces/${metadata.namespace}/${plurals[kind]}/${metadata.name}`;
-}
 
 async function create(name: string, spec: Json): Promise<KVCluster> {
   const response = await server().create(put(spec, ["paused"], true), name);

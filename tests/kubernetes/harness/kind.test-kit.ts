@@ -1,6 +1,6 @@
 /** The tests' own kind cluster. It has its own kubeconfig file: ~/.kube/config is never touched. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mustRun, run } from "./kube.test-kit.ts";
@@ -57,12 +57,8 @@ async function areNodesReady(withinSeconds: number): Promise<boolean> {
 
 /** Uses an archive, because `kind load docker-image` works only with Docker. */
 export async function loadIntoKind(image: string): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-kind-"));
-  try {
-    const archive = join(directory, "image.tar");
-    await mustRun(findEngine(), ["save", "-o", archive, image], { timeoutMs: KIND_MS });
-    await kind(["load", "image-archive", archive, "--name", NAME]);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  using temporary = mkdtempDisposableSync(join(tmpdir(), "kvcluster-kind-"));
+  const archive = join(temporary.path, "image.tar");
+  await mustRun(findEngine(), ["save", "-o", archive, image], { timeoutMs: KIND_MS });
+  await kind(["load", "image-archive", archive, "--name", NAME]);
 }

@@ -35,8 +35,7 @@ async function killLeader(): Promise<void> {
   const leader = await store.leader();
   await leader.kill();
   await store.leader(store.others(leader));
-  leader.start();
-  await store.isReady(leader);
+  await store.start(leader);
 }
 
 async function create({ kube }: Stage, n: number): Promise<void> {

@@ -14,7 +14,6 @@ import {
   NO_BYTES,
   Timelines,
 } from "../../../node/src/archive/index.ts";
-import type { Segment } from "../../../node/src/archive/names.ts";
 import { ArchivedState } from "../../../node/src/backup/restore/archived-state.ts";
 import { MemoryStore } from "../../../node/testing/archive/memory-store.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
@@ -137,8 +136,7 @@ test("a backup stays restorable when an old and a new leader upload overlapping 
   await archive.pass(1000);
 
   const { home, periods } = await archive.list();
-  const segments: Segment[] = [];
-  for await (const one of listSegments(archive, home, { after: 0, last: 1e6 })) segments.push(one);
+  const segments = await Array.fromAsync(listSegments(archive, home, { after: 0, last: 1e6 }));
   assert.ok(segments.some(({ first }, at) => first <= (segments[at - 1]?.last ?? 0)));
   assert.ok(
     home.fulls.some(({ index }) =>

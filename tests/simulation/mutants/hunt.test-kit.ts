@@ -37,10 +37,9 @@ function simulatorOf({ isSharded, scenario }: BySimulation) {
 
 async function simulate(root: string, expected: BySimulation): Promise<Caught> {
   const system = await loadSystem(join(root, "node/src"));
-  const first = expected.firstSeed ?? 1;
   const Simulator = simulatorOf(expected);
   let steps = 0;
-  for (let seed = first; seed < first + expected.seedsMax; seed += 1) {
+  for (let seed = 1; seed <= expected.seedsMax; seed += 1) {
     const { violation, ...run } = await new Simulator(system, seed, expected.scenario).run();
     steps += run.steps;
     if (violation === null) continue;

@@ -22,8 +22,6 @@ export interface BySimulation {
   /** Scenario parameters that override the ones drawn from the seed. */
   readonly scenario: Partial<BranchingScenario>;
   readonly seedsMax: number;
-  /** The first seed to try, 1 by default. For a rare bug, it's a seed that shows the bug early. */
-  readonly firstSeed?: number;
 }
 
 /** The mutant is detected by test files, of which at least the named test must fail. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { draw } from "../../budget.test-kit.ts";
 import type { Kill, Moment } from "./operator-process.test-kit.ts";
-import { endState, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
+import { endState, install, run, runUndisturbed } from "./scenario.test-kit.ts";
 import { loseVolume, scenarios } from "./scenarios.test-kit.ts";
 
 /** Returns the crash points: before and after each write, and halfway through `addMember`. */
@@ -36,9 +36,7 @@ for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
 /** Loses two volumes when one replacement a day is allowed. @returns the operator's writes */
 async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
   const repair = { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
-  const stage = new Stage({ kill });
-  stage.world.create({ repair });
-  await stage.settle("install");
+  const stage = await install({ repair }, { kill });
   loseVolume(1)(stage.world);
   await stage.settle("the first replacement");
   loseVolume(2)(stage.world);

@@ -1,20 +1,7 @@
 /** Tests a rolling update during a drain. The disruption budget must allow only one voter down. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
-import { Stage } from "./scenario.test-kit.ts";
-
-function conditionOf(stage: Stage, type: string): { status: string; message: string } {
-  const found = stage.world.cluster.status?.conditions?.find((one) => one.type === type);
-  return found ?? assert.fail(`no condition ${type}`);
-}
-
-async function installed(spec: Partial<KVClusterSpec> = {}): Promise<Stage> {
-  const stage = new Stage();
-  stage.world.create(spec);
-  await stage.settle("install");
-  return stage;
-}
+import { conditionOf, install, type Stage } from "./scenario.test-kit.ts";
 
 function awayFrom({ world }: Stage): number {
   return (
@@ -25,7 +12,7 @@ function awayFrom({ world }: Stage): number {
 }
 
 test("if the disruption budget blocks a pod's restart during a node drain, the operator retries it later", async () => {
-  const stage = await installed();
+  const stage = await install();
   const { world } = stage;
   world.beforeEviction = () => {
     world.beforeEviction = null;
@@ -54,7 +41,7 @@ test("if the disruption budget blocks a pod's restart during a node drain, the o
 
 for (const replicas of [1, 2, 3, 5]) {
   test(`the disruption budget of a ${replicas}-node cluster allows a rolling update by evictions`, async () => {
-    const stage = await installed({ replicas });
+    const stage = await install({ replicas });
     const before = stage.writes.length;
     stage.world.editSpec({ image: "kv:2" });
     await stage.settle("the roll");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Condition, KubeObject } from "../../../operator/src/model/index.ts";
-import { Stage } from "./scenario.test-kit.ts";
+import { install, Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 
 const PASSES_MAX = 400;
@@ -22,10 +22,8 @@ function degradedOf({ world }: Stage): Condition | undefined {
 }
 
 test("a forbidden LoadBalancer doesn't block repairs, scaling or rolling updates", async () => {
-  const stage = new Stage();
+  const stage = await install();
   const { world } = stage;
-  world.create();
-  await stage.settle("install");
   world.forbid = (object) => (isLoadBalancer(object) ? "exceeded quota" : null);
   world.editSpec({ service, image: "kv:2", replicas: 5 });
   loseVolume(1)(world);

@@ -1,7 +1,7 @@
 /** Tests unmanaged Secrets and volume claims that have a name which the operator needs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Stage } from "./scenario.test-kit.ts";
+import { install, Stage } from "./scenario.test-kit.ts";
 
 function degradedIn({ world }: Stage): string {
   const conditions = world.cluster.status?.conditions ?? [];
@@ -27,10 +27,8 @@ for (const unmanagedObject of ["Secret/demo-auth", "PersistentVolumeClaim/data-d
 }
 
 test("a store keeps running while an unmanaged claim has the name that a new node needs", async () => {
-  const stage = new Stage();
+  const stage = await install();
   const { world } = stage;
-  world.create();
-  await stage.settle("install");
   world.unmanaged.add("PersistentVolumeClaim/data-demo-4");
   world.editSpec({ replicas: 5, image: "kv:2" });
   for (let pass = 0; pass < 10; pass += 1) await stage.pass();

@@ -16,7 +16,7 @@ import {
 } from "../../../operator/testing/world/outages.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
-import { Stage } from "./scenario.test-kit.ts";
+import { install, Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 
 const PASS_MS = 5_000;
@@ -29,13 +29,6 @@ function get({ cluster }: World, type: Condition["type"]): Condition {
 
 function brief(world: World, type: Condition["type"]): string {
   return `${get(world, type).status} ${get(world, type).reason}`;
-}
-
-async function installed(replicas = 3): Promise<Stage> {
-  const stage = new Stage();
-  stage.world.create({ replicas, image: "kv:1" });
-  await stage.settle("install");
-  return stage;
 }
 
 /** Runs the operator and checks the status against the clients after every pass. */
@@ -92,7 +85,7 @@ test("a write that keeps failing shows in Available or Degraded, with its cause"
 });
 
 test("sidecars that crash in every pod are reported, and a correction is rolled out", async () => {
-  const stage = await installed();
+  const stage = await install({ replicas: 3, image: "kv:1" });
   const { world } = stage;
   breakPods(world, world.kubernetes.pods, "sidecar");
   await watch(stage, 15_000);
@@ -114,7 +107,7 @@ test("sidecars that crash in every pod are reported, and a correction is rolled 
 });
 
 test("a full disk makes the cluster Degraded, or unavailable if it's the leader's", async () => {
-  const stage = await installed();
+  const stage = await install({ replicas: 3, image: "kv:1" });
   const { world } = stage;
   const diskAt = (ordinal: number) => world.kubernetes.claimAt(ordinal)?.disk ?? assert.fail();
   diskAt(1).alarm = "DISK_FULL";
@@ -196,7 +189,7 @@ const cases: Readonly<Record<string, Case>> = {
 
 for (const [name, { begin, afterMs, expected, message }] of Object.entries(cases)) {
   test(`the Available, Degraded and Stalled conditions describe this outage: ${name}`, async () => {
-    const stage = await installed();
+    const stage = await install({ replicas: 3, image: "kv:1" });
     const { world } = stage;
     begin(world);
     await watch(stage, afterMs);

@@ -3,27 +3,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { conditionOf, type KVClusterSpec } from "../../../operator/src/model/index.ts";
+import { conditionOf } from "../../../operator/src/model/index.ts";
 import { restoreReasons } from "../../../operator/src/model/plan/recovery/requests.ts";
 import { clusterWith } from "../../../operator/testing/model/desired.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 import { draw, seed } from "../../budget.test-kit.ts";
-import { endState, type RunOptions, Stage } from "./scenario.test-kit.ts";
+import { endState, install, type RunOptions, type Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
-
-async function install(
-  options: RunOptions = {},
-  spec: Partial<KVClusterSpec> = {},
-): Promise<Stage> {
-  const stage = new Stage(options);
-  stage.world.create(spec);
-  await stage.settle("install");
-  return stage;
-}
-
-async function passes(stage: Stage, count: number): Promise<void> {
-  for (let pass = 0; pass < count; pass += 1) await stage.pass();
-}
 
 async function until(stage: Stage, isDone: (world: World) => boolean): Promise<void> {
   for (let pass = 0; !isDone(stage.world); pass += 1) {
@@ -35,7 +21,7 @@ async function until(stage: Stage, isDone: (world: World) => boolean): Promise<v
 async function lose(stage: Stage, ...ordinals: readonly number[]): Promise<void> {
   stage.world.mayLoseData = true;
   for (const ordinal of ordinals) loseVolume(ordinal)(stage.world);
-  await passes(stage, 12);
+  await stage.passes(12);
 }
 
 /** Returns the state of a KVRestore as `PHASE REASON`. */
@@ -68,7 +54,7 @@ function assertReady({ cluster, store }: World): void {
 async function loseTwoAndRecover(
   options: RunOptions = {},
 ): Promise<{ stage: Stage; from: number }> {
-  const stage = await install(options);
+  const stage = await install({}, options);
   await lose(stage, 0, 1);
   const from = stage.writes.length;
   stage.world.recovery.request();
@@ -137,7 +123,7 @@ test("stale operator caches delay a recovery from quorum loss, but don't change 
 
 for (const best of [1, 3]) {
   test(`recovery uses the surviving member with the longer log, when that member is demo-${best}`, async () => {
-    const stage = await install({}, { replicas: 5 });
+    const stage = await install({ replicas: 5 });
     await lose(stage, 0, 2, 4);
     const { disk } = stage.world.kubernetes.claimAt(best) ?? {};
     assert.ok(disk);
@@ -153,7 +139,7 @@ test("a recovery request fails while there is a quorum, and doesn't run in a lat
   const { world } = stage;
   await lose(stage, 0);
   world.recovery.request();
-  await passes(stage, 2);
+  await stage.passes(2);
   assert.equal(stateOf(world), "Failed QuorumAvailable");
   await lose(stage, 1);
   assert.equal(stateOf(world), "Failed QuorumAvailable");
@@ -176,7 +162,7 @@ test("a KVRestore has no effect if it names another cluster ID, if one is alread
   await lose(stage, 0, 1);
   world.recovery.cancel();
   world.recovery.request("recovery", { clusterId });
-  await passes(stage, 30);
+  await stage.passes(30);
   assert.equal(world.recovery.commits, 1);
   assert.equal(world.kubernetes.pods.length, 3);
   world.recovery.request("next");
@@ -193,9 +179,9 @@ test("deleting a KVRestore at any point either cancels the recovery or lets it f
     const { world } = stage;
     await lose(stage, 0, 1);
     world.recovery.request();
-    await passes(stage, after);
+    await stage.passes(after);
     world.recovery.cancel();
-    await passes(stage, 60);
+    await stage.passes(60);
     const { commits, pods } = world.recovery;
     outcomes.add(commits);
     assert.deepEqual([pods, world.kubernetes.pods.length], [[], 3]);
@@ -216,7 +202,7 @@ test("a quorum recovery waits for a member's volume on a dead machine until the 
   kubernetes.nodes.set(machine, world.now);
   await lose(stage, 0);
   world.recovery.request();
-  await passes(stage, 40);
+  await stage.passes(40);
   assert.equal(stateOf(world), "Running Inspecting");
   assert.match(messageOf(world), /Unschedulable.*add demo-1 to spec\.salvage\.skipMembers/);
   world.recovery.skip(["demo-1"]);
@@ -226,12 +212,12 @@ test("a quorum recovery waits for a member's volume on a dead machine until the 
 });
 
 test("a member's damaged log stalls a quorum recovery until the user skips that member", async () => {
-  const stage = await install({}, { replicas: 5 });
+  const stage = await install({ replicas: 5 });
   const { world } = stage;
   await lose(stage, 0, 1, 2);
   world.recovery.unreplayable.add("data-demo-3");
   world.recovery.request();
-  await passes(stage, 30);
+  await stage.passes(30);
   assert.equal(world.recovery.get().status?.conditions?.[1]?.status, "True");
   assert.match(messageOf(world), /demo-3-salvage failed: the log is damaged/);
   assert.equal(conditionOf(world.cluster.status, "Progressing")?.status, "False");
@@ -250,7 +236,7 @@ test("without a usable volume, the recovery fails and the nodes start again", as
   disk.isCorrupt = true;
   await lose(stage, 0, 1);
   world.recovery.request();
-  await passes(stage, 40);
+  await stage.passes(40);
   assert.equal(stateOf(world), "Failed NoSurvivor");
   assert.deepEqual([world.kubernetes.pods.length, world.recovery.pods], [3, []]);
 });
@@ -267,7 +253,7 @@ test("a recovery doesn't stop a surviving pod if its volume claim or the encrypt
     await lose(stage, 0, 1);
     cause(world);
     world.recovery.request();
-    await passes(stage, 20);
+    await stage.passes(20);
     assert.equal(stateOf(world), "Pending UnsafeToStop");
     assert.match(messageOf(world), message);
     assert.equal(world.kubernetes.podAt(2)?.deletingUntil, null);
@@ -302,7 +288,7 @@ test("a KVRestore that comes back with a restored namespace doesn't start a quor
   world.kubernetes.podsMax = 1;
   world.create();
   world.recovery.request("recovery", { clusterId });
-  await passes(stage, 30);
+  await stage.passes(30);
   assert.equal(stateOf(world), "Failed ClusterIdMismatch");
   assert.equal(world.recovery.commits, 0);
 });
@@ -312,10 +298,10 @@ test("a quorum recovery doesn't start if the nodes are ready and merely reject t
   const { world } = stage;
   world.nodes.rejectsOperator = true;
   world.recovery.request();
-  await passes(stage, 3);
+  await stage.passes(3);
   assert.equal(stateOf(world), "Pending WaitingForCluster");
   world.tick(300_000);
-  await passes(stage, 2);
+  await stage.passes(2);
   assert.equal(stateOf(world), "Failed QuorumAvailable");
   assert.equal(world.kubernetes.statefulSet?.replicas, 3);
 });
@@ -326,27 +312,27 @@ test("a recovery is abandoned without stopping any pod if the quorum returned wh
   const { kubernetes } = world;
   const machines = [0, 1].map((ordinal) => kubernetes.podAt(ordinal)?.nodeName ?? "");
   for (const machine of machines) kubernetes.nodes.set(machine, world.now);
-  await passes(stage, 6);
+  await stage.passes(6);
   world.recovery.request();
   await until(stage, () => stateOf(world) === "Running Stopping");
   world.editSpec({ paused: true });
   for (const machine of machines) kubernetes.nodes.set(machine, null);
   await until(stage, () => kubernetes.pods.every(({ isReady }) => isReady));
   world.editSpec({ paused: false });
-  await passes(stage, 3);
+  await stage.passes(3);
   assert.equal(stateOf(world), "Failed QuorumAvailable");
   assert.equal(kubernetes.statefulSet?.generation, 1);
 });
 
 test("a recovery doesn't use a volume that an earlier scale-down left behind", async () => {
   const retention = { whenDeleted: "Retain", whenScaled: "Retain" } as const;
-  const stage = await install({}, { replicas: 5, storage: { size: "1Gi", retention } });
+  const stage = await install({ replicas: 5, storage: { size: "1Gi", retention } });
   const { world } = stage;
   world.editSpec({ replicas: 3 });
   await stage.settle("the scale-down");
   await lose(stage, 0, 1, 2);
   world.recovery.request();
-  await passes(stage, 30);
+  await stage.passes(30);
   assert.equal(stateOf(world), "Failed NoSurvivor");
   assert.match(messageOf(world), /demo-3, demo-4 .*no longer members/);
 });
@@ -382,7 +368,7 @@ test("a recovery reports that a quota rejects its volume claim", async () => {
   await lose(stage, 0, 1);
   world.forbid = ({ kind }) => (kind === "PersistentVolumeClaim" ? "exceeded quota" : null);
   world.recovery.request();
-  await passes(stage, 20);
+  await stage.passes(20);
   assert.match(messageOf(world), /waiting for pod demo-2-salvage to be created.*KVCluster/);
   world.forbid = () => null;
   await until(stage, isRecovered);
@@ -401,7 +387,7 @@ test("a completed KVRestore that is applied again reports success, even during a
   // Applying a finished KVRestore again must succeed, or `kubectl kv recover` would hang.
   await lose(stage, 0, 1);
   world.recovery.request("recovery", salvage);
-  await passes(stage, 2);
+  await stage.passes(2);
   assert.equal(stateOf(world), "Succeeded Recovered");
 });
 
@@ -437,7 +423,7 @@ test("a recovery continues once a storage class that provisions nothing is corre
   await lose(stage, 0, 1);
   world.editSpec({ storage: { ...storage, storageClassName: "missing" } });
   world.recovery.request();
-  await passes(stage, 25);
+  await stage.passes(25);
   assert.match(messageOf(world), /demo-2-salvage can't start.*unbound/);
   world.editSpec({ storage });
   await until(stage, isRecovered);
@@ -454,7 +440,7 @@ test("the documentation explains every reason of a KVRestore", () => {
 
 async function recoverArchived(archive: World["recovery"]["archive"]): Promise<Stage> {
   const { backup } = clusterWith({ backup: { s3: { url: "s3://backups/demo" } } }).spec;
-  const stage = await install({}, backup && { backup });
+  const stage = await install(backup && { backup });
   await lose(stage, 0, 1);
   stage.world.recovery.archive = archive;
   stage.world.recovery.request();

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at } from "../../../operator/src/kube/client/decode-json.ts";
-import { conditionOf, type KVClusterSpec, plan } from "../../../operator/src/model/index.ts";
+import { conditionOf, plan } from "../../../operator/src/model/index.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
 import { makeSpec } from "../../../operator/testing/model/plan.ts";
 import { STATEFUL_SET, type World } from "../../../operator/testing/world/world.ts";
-import { type RunOptions, Stage } from "./scenario.test-kit.ts";
+import { install, type Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 
 const DAY_MS = 86_400_000;
@@ -15,13 +15,6 @@ const tls = { ...makeSpec().tls, mode: "Operator", acceptPlainHttp: true } as co
 
 function storage(whenDeleted: "Retain" | "Delete", size = "1Gi") {
   return { size, retention: { whenDeleted, whenScaled: "Delete" } } as const;
-}
-
-async function install(spec: Partial<KVClusterSpec>, options: RunOptions = {}): Promise<Stage> {
-  const stage = new Stage(options);
-  stage.world.create(spec);
-  await stage.settle("install");
-  return stage;
 }
 
 function publishedCa({ children }: World): unknown {

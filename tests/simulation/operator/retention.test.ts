@@ -1,7 +1,7 @@
 /** `whenDeleted` changes right before the KVCluster is deleted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Stage } from "./scenario.test-kit.ts";
+import { install } from "./scenario.test-kit.ts";
 
 function storage(whenDeleted: "Retain" | "Delete") {
   return { size: "1Gi", retention: { whenDeleted, whenScaled: "Delete" } } as const;
@@ -9,10 +9,8 @@ function storage(whenDeleted: "Retain" | "Delete") {
 
 test("data is kept if whenDeleted changes to Retain right before the KVCluster is deleted", async () => {
   for (const lateBy of [0, 6]) {
-    const stage = new Stage({ lateBy });
+    const stage = await install({ storage: storage("Delete") }, { lateBy });
     const { world } = stage;
-    world.create({ storage: storage("Delete") });
-    await stage.settle("install");
     world.editSpec({ storage: storage("Retain") });
     assert.throws(() => world.delete(), /hasn't applied whenDeleted yet/);
     await stage.settle("the change");
@@ -23,10 +21,8 @@ test("data is kept if whenDeleted changes to Retain right before the KVCluster i
 });
 
 test("a paused KVCluster can be deleted, keeping its Secrets, even if the operator has pending updates for them", async () => {
-  const stage = new Stage();
+  const stage = await install({ storage: storage("Retain") });
   const { world } = stage;
-  world.create({ storage: storage("Retain") });
-  await stage.settle("install");
   // The Secrets have no owner and lack an annotation, as after an upgrade of the operator.
   for (const [name, secret] of world.secrets) {
     world.secrets.set(name, { ...secret, lacks: [{ message: "", live: null }] });

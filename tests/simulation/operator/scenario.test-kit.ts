@@ -1,6 +1,6 @@
 /** Runs scripted user actions and failures against the simulated operator until it settles. */
 import assert from "node:assert/strict";
-import type { KVCluster } from "../../../operator/src/model/index.ts";
+import type { KVCluster, KVClusterSpec } from "../../../operator/src/model/index.ts";
 import type { Planner, ReconcileResult } from "../../../operator/src/reconcile/index.ts";
 import { createRandom } from "../../../operator/testing/world/random.ts";
 import { World } from "../../../operator/testing/world/world.ts";
@@ -59,6 +59,11 @@ export class Stage {
     assert.deepEqual(this.world.violations.map(String), []);
     this.world.tick();
     return result;
+  }
+
+  /** Reconciles and advances time `count` times. */
+  async passes(count: number): Promise<void> {
+    for (let pass = 0; pass < count; pass += 1) await this.pass();
   }
 
   #restart(kill: Kill | null): void {
@@ -152,4 +157,20 @@ function withoutIds(value: unknown): unknown {
       .filter(([name]) => !idFields.has(name))
       .map(([name, inner]) => [name, withoutIds(inner)]),
   );
+}
+
+/** Returns a stage on which a KVCluster with this spec has been created and has settled. */
+export async function install(
+  spec: Partial<KVClusterSpec> = {},
+  options: RunOptions = {},
+): Promise<Stage> {
+  const stage = new Stage(options);
+  stage.world.create(spec);
+  await stage.settle("install");
+  return stage;
+}
+
+export function conditionOf({ world }: Stage, type: string): { status: string; message: string } {
+  const found = world.cluster.status?.conditions?.find((one) => one.type === type);
+  return found ?? assert.fail(`no condition ${type}`);
 }

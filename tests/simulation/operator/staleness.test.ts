@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
-import { endState, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
+import { endState, install, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
 import { scenarios } from "./scenarios.test-kit.ts";
 
 const SEEDS = isLong ? 4 : 1;
@@ -23,9 +23,7 @@ for (const [name, steps] of Object.entries(scenarios)) {
 }
 
 test("a settled cluster causes no write at all", async () => {
-  const stage = new Stage();
-  stage.world.create();
-  await stage.settle("install");
+  const stage = await install();
   const before = stage.writes.length;
   for (let pass = 0; pass < 60; pass += 1) await stage.pass();
   assert.deepEqual(stage.writes.slice(before), []);

@@ -1,19 +1,12 @@
 /** `spec.storage.storageClassName` changes on a running cluster. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conditionOf, type KVClusterSpec } from "../../../operator/src/model/index.ts";
+import { conditionOf } from "../../../operator/src/model/index.ts";
 import { setStorageClass } from "../../../operator/testing/world/faults.ts";
-import { Stage } from "./scenario.test-kit.ts";
+import { install, Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 
 const PASSES_MAX = 200;
-
-async function install(spec: Partial<KVClusterSpec> = {}): Promise<Stage> {
-  const stage = new Stage();
-  stage.world.create(spec);
-  await stage.settle("install");
-  return stage;
-}
 
 async function until(stage: Stage, isReached: () => boolean): Promise<void> {
   for (let pass = 0; !isReached(); pass += 1) {

@@ -1,23 +1,12 @@
 /** Tests growing, mistyping and correcting `spec.storage.size`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Stage } from "./scenario.test-kit.ts";
+import { install, type Stage } from "./scenario.test-kit.ts";
 
 const retention = { whenDeleted: "Retain", whenScaled: "Delete" } as const;
 
 function sized(size: string) {
   return { storage: { size, retention } };
-}
-
-async function installed(size = "1Gi"): Promise<Stage> {
-  const stage = new Stage();
-  stage.world.create(sized(size));
-  await stage.settle("install");
-  return stage;
-}
-
-async function passes(stage: Stage, count = 10): Promise<void> {
-  for (let pass = 0; pass < count; pass += 1) await stage.pass();
 }
 
 function requestsIn({ world }: Stage): readonly string[] {
@@ -31,17 +20,17 @@ function degradedIn({ world }: Stage): string {
 }
 
 test("to grow volumes, the StatefulSet isn't deleted until the API server would accept its replacement", async () => {
-  const stage = await installed();
+  const stage = await install(sized("1Gi"));
   const { world } = stage;
   const { kubernetes } = world;
   world.templateError = "spec.template.spec.affinity: Required value: topologyKey";
   world.editSpec(sized("2Gi"));
-  await passes(stage);
+  await stage.passes(10);
   assert.match(degradedIn(stage), /Could not recreate the StatefulSet \(invalid\): .*topologyKey/);
   const [drained] = kubernetes.pods;
   assert.ok(drained !== undefined);
   kubernetes.removePod(drained);
-  await passes(stage);
+  await stage.passes(10);
   assert.equal(kubernetes.pods.length, 3, "the pod came back");
   world.templateError = null;
   await stage.settle("the template is corrected");
@@ -49,7 +38,7 @@ test("to grow volumes, the StatefulSet isn't deleted until the API server would 
 });
 
 test("a storage size that Kubernetes rounds doesn't cause the StatefulSet to be recreated", async () => {
-  const stage = await installed("1.8626Ti");
+  const stage = await install(sized("1.8626Ti"));
   // Restarts the operator, so that it has no memory of what it has applied.
   await stage.pass({ write: Number.POSITIVE_INFINITY, moment: "before" });
   await stage.settle("another operator");
@@ -60,11 +49,11 @@ test("a storage size that Kubernetes rounds doesn't cause the StatefulSet to be 
 });
 
 test("a size that the storage class rejects can be reverted", async () => {
-  const stage = await installed();
+  const stage = await install(sized("1Gi"));
   const { world } = stage;
   world.volumeGrowth = "rejected";
   world.editSpec(sized("2Gi"));
-  await passes(stage);
+  await stage.passes(10);
   assert.match(degradedIn(stage), /Could not grow claim data-demo-0 to 2Gi \(forbidden\)/);
   world.editSpec(sized("1Gi"));
   await stage.settle("the former size");
@@ -72,11 +61,11 @@ test("a size that the storage class rejects can be reverted", async () => {
 });
 
 test("a mistyped size can be corrected until the volumes have grown", async () => {
-  const stage = await installed();
+  const stage = await install(sized("1Gi"));
   const { world } = stage;
   world.volumeGrowth = "pending";
   world.editSpec(sized("1000Gi"));
-  await passes(stage);
+  await stage.passes(10);
   assert.deepEqual(requestsIn(stage), ["1000Gi", "1000Gi", "1000Gi"]);
   world.volumeGrowth = "done";
   world.editSpec(sized("100Gi"));

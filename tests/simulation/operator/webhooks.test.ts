@@ -2,13 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KubeObject } from "../../../operator/src/model/index.ts";
-import { Stage } from "./scenario.test-kit.ts";
+import { conditionOf, Stage } from "./scenario.test-kit.ts";
 import { mutate } from "./scenarios.test-kit.ts";
-
-function conditionOf({ world }: Stage, type: string): { status: string; message: string } {
-  const found = world.cluster.status?.conditions?.find((one) => one.type === type);
-  return found ?? assert.fail(`no condition ${type}`);
-}
 
 test("a webhook that rewrites the pod template keeps no cluster from updating or settling", async () => {
   const stage = new Stage();

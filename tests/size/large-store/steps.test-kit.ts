@@ -83,8 +83,7 @@ async function killNodes(site: Site): Promise<string> {
   const restart = async (node: TestNode = assert.fail()): Promise<string> => {
     await node.kill();
     const startedMs = performance.now();
-    node.start();
-    await site.cluster.isReady(node);
+    await site.cluster.start(node);
     return secondsSince(startedMs);
   };
   const follower = await restart((await site.followers())[0]);
@@ -151,8 +150,7 @@ async function restore(site: Site): Promise<string> {
     const [command = "", ...args] = [...site.addHost().enter, ...tool];
     args.push("restore", site.archive.url, "--config", node.configFile);
     await promisify(execFile)(command, args, { env: environmentWith(MEMORY_MIB) });
-    node.start();
-    await copy.isReady(node);
+    await copy.start(node);
     const took = secondsSince(startedMs);
     assert.equal(await metric(node, "kvcluster_keys"), KEYS + 1);
     await site.load.verify(copy.client(), puts);

@@ -6,16 +6,8 @@ import {
   CompactionResponse,
   HashKVRequest,
   HashKVResponse,
-  PutRequest,
-  PutResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
-import { putOf } from "../../../testing/api/grpc/requests.ts";
-
-async function put(etcd: TestEtcd, key: string, value: string): Promise<bigint> {
-  const call = etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]);
-  return (await etcd.ask(call, putOf(key, value))).header?.revision ?? 0n;
-}
+import { makeEtcd, put, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 
 function hashAt(etcd: TestEtcd, revision: bigint, grants?: readonly Grant[]) {
   const codecs = [HashKVRequest, HashKVResponse] as const;

@@ -4,20 +4,14 @@ import { setImmediate as turn } from "node:timers/promises";
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,
-  PutRequest,
-  PutResponse,
   WatchRequest,
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
-import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+import { makeEtcd, put, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { deleteOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 
 const KV = "etcdserverpb.KV";
 const VALUE_BYTES = 1_500_000;
-
-function put(etcd: TestEtcd, key: string, value: string) {
-  return etcd.ask(etcd.call(`${KV}/Put`, [PutRequest, PutResponse]), putOf(key, value));
-}
 
 /** Deletes keys in one revision, and returns a call that watches it with the previous values. */
 async function watchDeletion(etcd: TestEtcd, keys: number, value: string) {

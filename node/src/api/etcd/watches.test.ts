@@ -7,17 +7,11 @@ import {
   CompactionResponse,
   DeleteRangeRequest,
   DeleteRangeResponse,
-  PutRequest,
-  PutResponse,
   WatchRequest,
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
-import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts";
-
-function put(etcd: TestEtcd, key: string, value: string) {
-  return etcd.ask(etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]), putOf(key, value));
-}
+import { makeEtcd, put, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { deleteOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 
 function watch(etcd: TestEtcd) {
   return etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
@@ -39,11 +33,11 @@ test("a client that has closed its side of the stream still gets its events", as
 test("an invalid watch request is rejected, and the stream's other watches continue", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);
-  const { header } = await put(etcd, "a", "");
+  const written = await put(etcd, "a", "");
   const rejected = async (request: WatchRequest) => {
     const response = await call.send(request).next();
     assert.deepEqual([response?.watchId, response?.created, response?.canceled], [-1n, true, true]);
-    assert.equal(response?.header?.revision, header?.revision);
+    assert.equal(response?.header?.revision, written);
     return response?.cancelReason;
   };
   assert.equal(await rejected(watchOf("b", "a")), "mvcc: watcher range is empty");
@@ -120,7 +114,7 @@ test("a compaction also applies to changes that are still in memory", async () =
   await earlier.next();
   let revision = 0n;
   for (const key of "aba") {
-    revision = (await put(etcd, key, "1")).header?.revision ?? 0n;
+    revision = await put(etcd, key, "1");
     await earlier.next();
   }
   const compact = etcd.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse]);

@@ -1,22 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RestoreTarget } from "@kvcluster/protocol";
-import { MemoryStore } from "../../../testing/archive/memory-store.ts";
-import { SampleArchive, timelineAt } from "../../../testing/archive/sample-archive.ts";
-import { timelineName } from "../names.ts";
+import { begin, SampleArchive } from "../../../testing/archive/sample-archive.ts";
 import { isDemoted, pinTarget } from "../store-catalog.ts";
 import { Timelines } from "./timelines.ts";
 
 const LATEST = { type: "latest" } as const;
-
-/** A timeline with a full backup at `index`, and nine entries after it. */
-function begin(clusterId: string, index: number, { parent = "", store = new MemoryStore() } = {}) {
-  const name = timelineName.write(timelineAt(clusterId, index, { parent }));
-  return new SampleArchive(clusterId, store)
-    .add(`timelines/${name}`)
-    .fulls(index)
-    .log(index + 1, index + 9);
-}
 
 function select({ store }: SampleArchive, target: RestoreTarget = LATEST) {
   return new Timelines(store).select(null, target);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { prefixEnd } from "@kvcluster/protocol";
+import { bytes } from "../../../testing/mvcc/state.ts";
 import {
   allowsEverything,
   allowsKey,
@@ -10,10 +11,6 @@ import {
   type KeyGrant,
   toGrant,
 } from "./grants.ts";
-
-function bytes(text: string): Uint8Array {
-  return Buffer.from(text, "latin1");
-}
 
 function read(prefix: string): KeyGrant {
   return compileGrant({ prefix, verbs: ["read"] });

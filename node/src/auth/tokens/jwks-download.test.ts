@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
+import { listenOn } from "../../../../tests/listen.test-kit.ts";
 import {
   goodClaims,
   keySetText,
@@ -35,10 +34,9 @@ async function open(t: TestContext, response: Response) {
   const server = createServer(({ url }, response) => {
     issuer.downloads += 1;
     (url === "/moved" ? publish("new") : issuer.response)(response);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
+  });
   t.after(() => server.close().closeAllConnections());
-  const jwksUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}/keys`;
+  const jwksUrl = `http://127.0.0.1:${await listenOn(server)}/keys`;
   let clockMs = nowMs;
   const config = makeAuthConfig([makeKeySetConfig({ jwksUrl })]);
   const auth = await openAuth({ config, log: makeRecordingLog(), nowMs: () => clockMs });

@@ -2,18 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RestoreTarget } from "@kvcluster/protocol";
 import { MemoryStore } from "../../../testing/archive/memory-store.ts";
-import { SampleArchive, timelineAt } from "../../../testing/archive/sample-archive.ts";
-import { timelineName } from "../../archive/index.ts";
+import { begin } from "../../../testing/archive/sample-archive.ts";
 import { awaitTime, findOwnTimeline } from "./reach.ts";
-
-/** Creates a timeline with a full backup at `index`, and nine entries after it. */
-function begin(store: MemoryStore, clusterId: string, { index = 1, parent = "" } = {}) {
-  const name = timelineName.write(timelineAt(clusterId, index, { parent }));
-  return new SampleArchive(clusterId, store)
-    .add(`timelines/${name}`)
-    .fulls(index)
-    .log(index + 1, index + 9);
-}
 
 function sourceOf(store: MemoryStore, target: RestoreTarget) {
   return { store, target, timeline: null, warn: () => undefined };
@@ -21,9 +11,9 @@ function sourceOf(store: MemoryStore, target: RestoreTarget) {
 
 test("a cluster restores keys from its own backups or those of clusters it descends from, never from a test restore's", async () => {
   const store = new MemoryStore();
-  begin(store, "a");
-  begin(store, "b", { index: 20, parent: "a" });
-  begin(store, "d", { index: 25, parent: "b" });
+  begin("a", 1, { store });
+  begin("b", 20, { parent: "a", store });
+  begin("d", 25, { parent: "b", store });
   const find = (target: RestoreTarget, own = "b", isOptional = false) =>
     findOwnTimeline(sourceOf(store, target), own, isOptional);
   assert.equal(await find({ type: "latest" }), "b");
@@ -35,7 +25,7 @@ test("a cluster restores keys from its own backups or those of clusters it desce
 
 test("a restore to a very recent time waits for the archive to reach that time, but only for a limited time", async () => {
   const waitedMs = async (timeMs: number, startMs: number, isAlive: boolean): Promise<number> => {
-    const archive = begin(new MemoryStore(), "a");
+    const archive = begin("a", 1, { store: new MemoryStore() });
     let nowMs = startMs;
     const sleep = (ms: number): Promise<void> => {
       nowMs += ms;

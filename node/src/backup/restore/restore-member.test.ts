@@ -1,12 +1,11 @@
 // Tests that a restore creates a new cluster or changes nothing. Real disk and RocksDB.
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { encodeBackupEnd } from "@kvcluster/protocol";
+import { makeDirectory } from "../../../../tests/temporary-directory.test-kit.ts";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
 import { commandEntry } from "../../../testing/mvcc/state.ts";
 import { bytesOf, ORIGIN, putEntries, putEntry } from "../../../testing/storage/storage.ts";
@@ -61,15 +60,6 @@ function sourceOf(bytes: Uint8Array): RestoreSource {
   };
 }
 
-async function withDirectory(body: (path: string) => Promise<void>): Promise<void> {
-  const parent = await mkdtemp(join(tmpdir(), "kv-restore-"));
-  try {
-    await body(join(parent, "node-1"));
-  } finally {
-    await rm(parent, { recursive: true });
-  }
-}
-
 /** Opens a restored node's log and state, passes them to a callback, and closes them. */
 async function useStorage(
   path: string,
@@ -89,32 +79,31 @@ async function write({ storage }: OpenedStorage, entry: Entry): Promise<Applied>
 }
 
 test("a restored node is a new cluster whose revisions are ahead of the backup's", async () => {
-  await withDirectory(async (path) => {
-    const directory = openDataDir(path, { name: "node-1" });
-    const restored = await restoreMember(directory, sourceOf(makeBackup()));
-    directory.close();
-    const revision = ENTRIES + BUMP;
-    assert.deepEqual([restored.keys, restored.revision], [17, revision]);
-    await useStorage(path, async (opened) => {
-      const { restore, summary } = opened.recovered;
-      assert.deepEqual([summary.revision, summary.compactRevision], [revision, revision]);
-      assert.equal(restore.compactedIndex, ENTRIES, "who joins must get the state");
-      assert.deepEqual(
-        restore.configuration.members.map(({ id, name }) => [id, name]),
-        [[restored.identity.nodeId, "node-1"]],
-      );
-      const { reader } = opened.storage;
-      const key = bytesOf("key 15");
-      const [record] = reader.getMany([key]);
-      assert.deepEqual([record?.modRevision, record?.value.length], [ENTRIES, 9_000]);
-      const past = reader.getAt(key, toRevision(ENTRIES));
-      assert.equal(past.type === "failed" && past.code, "REVISION_COMPACTED");
-      const applied = await write(opened, putEntry(ENTRIES + 1));
-      assert.equal(applied.summary.revision, revision + 1);
-    });
-    await useStorage(path, async ({ recovered }) => {
-      assert.equal(recovered.summary.revision, revision + 1);
-    });
+  const path = join(makeDirectory(), "node-1");
+  const directory = openDataDir(path, { name: "node-1" });
+  const restored = await restoreMember(directory, sourceOf(makeBackup()));
+  directory.close();
+  const revision = ENTRIES + BUMP;
+  assert.deepEqual([restored.keys, restored.revision], [17, revision]);
+  await useStorage(path, async (opened) => {
+    const { restore, summary } = opened.recovered;
+    assert.deepEqual([summary.revision, summary.compactRevision], [revision, revision]);
+    assert.equal(restore.compactedIndex, ENTRIES, "who joins must get the state");
+    assert.deepEqual(
+      restore.configuration.members.map(({ id, name }) => [id, name]),
+      [[restored.identity.nodeId, "node-1"]],
+    );
+    const { reader } = opened.storage;
+    const key = bytesOf("key 15");
+    const [record] = reader.getMany([key]);
+    assert.deepEqual([record?.modRevision, record?.value.length], [ENTRIES, 9_000]);
+    const past = reader.getAt(key, toRevision(ENTRIES));
+    assert.equal(past.type === "failed" && past.code, "REVISION_COMPACTED");
+    const applied = await write(opened, putEntry(ENTRIES + 1));
+    assert.equal(applied.summary.revision, revision + 1);
+  });
+  await useStorage(path, async ({ recovered }) => {
+    assert.equal(recovered.summary.revision, revision + 1);
   });
 });
 
@@ -127,81 +116,74 @@ test("leases are restored with their keys, and the next leader starts their time
     { type: "grantLease", lease, ...owned, leasesMax: 9 },
     { type: "put", key, value, lease, condition },
   );
-  await withDirectory(async (path) => {
-    const directory = openDataDir(path, { name: "node-1" });
-    await restoreMember(directory, sourceOf(backup));
-    directory.close();
-    await useStorage(path, async (opened) => {
-      const { reader } = opened.storage;
-      assert.equal(opened.recovered.summary.leases, 1);
-      assert.deepEqual(reader.leases(1n, 9), [
-        { id: lease, ...owned, grantedAt: ENTRIES + 1, idleSinceMs: null },
-      ]);
-      assert.deepEqual(reader.leasedKeys(lease, new Uint8Array(0), 9).map(textOf), ["leased"]);
-      const [end] = commandEntries(ENTRIES + 3, [{ type: "revokeLease", lease }]);
-      assert.ok(end !== undefined);
-      const { leases } = await write(opened, end);
-      assert.deepEqual(leases, [{ type: "revoked", lease }]);
-      assert.deepEqual(reader.getMany([key]), [undefined]);
-    });
+  const path = join(makeDirectory(), "node-1");
+  const directory = openDataDir(path, { name: "node-1" });
+  await restoreMember(directory, sourceOf(backup));
+  directory.close();
+  await useStorage(path, async (opened) => {
+    const { reader } = opened.storage;
+    assert.equal(opened.recovered.summary.leases, 1);
+    assert.deepEqual(reader.leases(1n, 9), [
+      { id: lease, ...owned, grantedAt: ENTRIES + 1, idleSinceMs: null },
+    ]);
+    assert.deepEqual(reader.leasedKeys(lease, new Uint8Array(0), 9).map(textOf), ["leased"]);
+    const [end] = commandEntries(ENTRIES + 3, [{ type: "revokeLease", lease }]);
+    assert.ok(end !== undefined);
+    const { leases } = await write(opened, end);
+    assert.deepEqual(leases, [{ type: "revoked", lease }]);
+    assert.deepEqual(reader.getMany([key]), [undefined]);
   });
 });
 
 test("restoring a damaged, incomplete or non-backup file leaves the node blank", async () => {
-  await withDirectory(async (path) => {
-    const backup = makeBackup();
-    const directory = openDataDir(path, { name: "node-1" });
-    const flipped = (at: number): Buffer => {
-      const damaged = Buffer.from(backup);
-      damaged[at] = (damaged[at] ?? 0) ^ 1;
-      return damaged;
-    };
-    const middle = Math.floor(backup.length / 2);
-    const rejected = [
-      ...[0, 3, 20, middle, backup.length - 16, backup.length - 1].map((at) =>
-        backup.subarray(0, at),
-      ),
-      ...[0, 8, 14, middle, backup.length - 1].map(flipped),
-      Buffer.concat([backup, Buffer.of(0)]),
-      Buffer.alloc(100_000, "<html>"),
-    ];
-    for (const [at, bytes] of rejected.entries()) {
-      await assert.rejects(restoreMember(directory, sourceOf(bytes)), BackupError, `file ${at}`);
-      assert.equal(directory.identity, null);
-      assert.equal(existsSync(join(path, "member.new")), false);
-    }
-    directory.close();
-  });
+  const path = join(makeDirectory(), "node-1");
+  const backup = makeBackup();
+  const directory = openDataDir(path, { name: "node-1" });
+  const flipped = (at: number): Buffer => {
+    const damaged = Buffer.from(backup);
+    damaged[at] = (damaged[at] ?? 0) ^ 1;
+    return damaged;
+  };
+  const middle = Math.floor(backup.length / 2);
+  const rejected = [
+    ...[0, 3, 20, middle, backup.length - 16, backup.length - 1].map((at) =>
+      backup.subarray(0, at),
+    ),
+    ...[0, 8, 14, middle, backup.length - 1].map(flipped),
+    Buffer.concat([backup, Buffer.of(0)]),
+    Buffer.alloc(100_000, "<html>"),
+  ];
+  for (const [at, bytes] of rejected.entries()) {
+    await assert.rejects(restoreMember(directory, sourceOf(bytes)), BackupError, `file ${at}`);
+    assert.equal(directory.identity, null);
+    assert.equal(existsSync(join(path, "member.new")), false);
+  }
+  directory.close();
 });
 
 test("restoring a value that can't be decrypted leaves the node blank", async () => {
-  await withDirectory(async (path) => {
-    const directory = openDataDir(path, { name: "node-1" });
-    let values = 0;
-    const onValue = (): void => {
-      values += 1;
-      if (values === 10) throw new Error("no key");
-    };
-    await assert.rejects(
-      restoreMember(directory, { ...sourceOf(makeBackup()), onValue }),
-      /no key/,
-    );
-    assert.equal(directory.identity, null);
-    assert.equal(existsSync(join(path, "member.new")), false);
-    directory.close();
-  });
+  const path = join(makeDirectory(), "node-1");
+  const directory = openDataDir(path, { name: "node-1" });
+  let values = 0;
+  const onValue = (): void => {
+    values += 1;
+    if (values === 10) throw new Error("no key");
+  };
+  await assert.rejects(restoreMember(directory, { ...sourceOf(makeBackup()), onValue }), /no key/);
+  assert.equal(directory.identity, null);
+  assert.equal(existsSync(join(path, "member.new")), false);
+  directory.close();
 });
 
 test("a restore that a crash interrupted can be repeated, one that succeeded can't", async () => {
-  await withDirectory(async (path) => {
-    openDataDir(path, { name: "node-1" }).close();
-    mkdirSync(join(path, "member.new", "state-1"), { recursive: true });
-    writeFileSync(join(path, "member.new", "state-1", "000004.log"), "half a write");
-    const directory = openDataDir(path, { name: "node-1" });
-    assert.equal((await restoreMember(directory, sourceOf(makeBackup()))).keys, 17);
-    await assert.rejects(restoreMember(directory, sourceOf(makeBackup())), {
-      code: "ALREADY_BOOTSTRAPPED",
-    });
-    directory.close();
+  const path = join(makeDirectory(), "node-1");
+  openDataDir(path, { name: "node-1" }).close();
+  mkdirSync(join(path, "member.new", "state-1"), { recursive: true });
+  writeFileSync(join(path, "member.new", "state-1", "000004.log"), "half a write");
+  const directory = openDataDir(path, { name: "node-1" });
+  assert.equal((await restoreMember(directory, sourceOf(makeBackup()))).keys, 17);
+  await assert.rejects(restoreMember(directory, sourceOf(makeBackup())), {
+    code: "ALREADY_BOOTSTRAPPED",
   });
+  directory.close();
 });

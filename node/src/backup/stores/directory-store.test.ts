@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { readdirSync, utimesSync, writeFileSync } from "node:fs";
 import fs from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { makeDirectory } from "../../../../tests/temporary-directory.test-kit.ts";
 import { MemoryStore } from "../../../testing/archive/memory-store.ts";
 import { testStoreContract } from "../../../testing/archive/store-contract.ts";
 import type { ObjectStore } from "../../archive/index.ts";
@@ -12,8 +12,7 @@ import type { StoreLimits } from "./limits.ts";
 import { openStore } from "./open-store.ts";
 
 const BYTES = Buffer.from("abc");
-const parent = mkdtempSync(join(tmpdir(), "kvcluster-store-"));
-after(() => rmSync(parent, { recursive: true }));
+const parent = makeDirectory();
 
 function open(limits: Partial<StoreLimits> = {}): { root: string; store: ObjectStore } {
   const root = join(parent, crypto.randomUUID());

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { requestVote } from "../../../testing/raft/paper.ts";
 import { testMember } from "../../../testing/raft/test-cluster.ts";
 import { at, inTerm } from "../../../testing/raft/test-entries.ts";
 import { loneMember, received } from "../../../testing/raft/test-member.ts";
-import { encodeConfiguration, type RaftRestore, toNodeId } from "../index.ts";
+import { encodeConfiguration, type RaftRestore } from "../index.ts";
 
 /** Reports whether a node votes for a candidate whose log is shorter and has an older term. */
 function votes(restore: Partial<RaftRestore>): boolean {
@@ -19,17 +20,7 @@ function votes(restore: Partial<RaftRestore>): boolean {
       hardState: { currentTerm: inTerm(2), votedFor: null },
     },
   );
-  const { messagesAfterWrite } = raft.step([
-    received({
-      type: "requestVote",
-      from: toNodeId(2),
-      to: toNodeId(1),
-      term: inTerm(3),
-      lastLogIndex: at(4),
-      lastLogTerm: inTerm(1),
-      leadershipTransfer: false,
-    }),
-  ]);
+  const { messagesAfterWrite } = raft.step([received(requestVote(3, [4, 1]))]);
   const [response] = messagesAfterWrite;
   return response?.type === "requestVoteResponse" && response.voteGranted;
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { bytes } from "../../../testing/api/grpc/requests.ts";
 import { makeApi, problemOf, type TestApi, until } from "../../../testing/api/http/api.ts";
 import { readsRange } from "../../kv/index.ts";
 import type { Caller } from "../gate.ts";
@@ -13,10 +14,6 @@ import type {
 } from "./transaction-request.ts";
 import type { OperationResult } from "./transaction-results.ts";
 import type { TransactionResult } from "./transactions.ts";
-
-function bytes(text: string): Uint8Array {
-  return Buffer.from(text);
-}
 
 function one(key: string) {
   return { start: bytes(key), end: null };

@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { bytes } from "../../../testing/mvcc/state.ts";
 import type { Command } from "../../kv/index.ts";
 import type { PrefixUsage, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import { type Proposal, Quotas } from "./quotas.ts";
-
-function bytes(text: string): Uint8Array {
-  return new TextEncoder().encode(text);
-}
 
 function put(key: string, value: string) {
   return { type: "put", key: bytes(key), value: bytes(value) } as const;

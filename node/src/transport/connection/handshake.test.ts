@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { listenOn } from "../../../../tests/listen.test-kit.ts";
 import { secureSocketsOf } from "../../../testing/transport/rogue-peer.ts";
 import {
   CLUSTER,
@@ -291,11 +292,9 @@ test("a dialled peer that never responds is abandoned at the deadline", async (t
   // Start a listener that accepts connections but never sends anything.
   const { createServer } = await import("node:net");
   const mute = createServer(() => undefined);
-  await new Promise<void>((resolve) => mute.listen(0, "127.0.0.1", resolve));
+  const port = await listenOn(mute);
   t.after(() => mute.close());
-  const address = mute.address();
-  assert.ok(address !== null && typeof address === "object");
-  a.transport.setPeers([{ ...silent.member(), peerAddress: `127.0.0.1:${address.port}` }]);
+  a.transport.setPeers([{ ...silent.member(), peerAddress: `127.0.0.1:${port}` }]);
   a.runtime.advance(defaultTransportLimits.connectMsMax);
   await until(() => a.unreachable.length === 1, "abandoned");
   assert.ok(rejectedFor(a, "deadline"));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { LookupFunction } from "node:net";
 import { test } from "node:test";
-import { heartbeat, isConnected, startPeer, until } from "../../../testing/transport/transport.ts";
+import { heartbeat, redial, startPeer, until } from "../../../testing/transport/transport.ts";
 
 /** Returns a fake DNS lookup that gives these responses in order, and repeats the last one. */
 function fakeLookup(responses: readonly (string | null)[], asked: string[]): LookupFunction {
@@ -23,10 +23,7 @@ test("a peer's DNS name is resolved again on each attempt, until the peer is rea
   const a = await startPeer(t, 1, { lookup });
   const name = "store-1.store-peers.shop.svc";
   a.transport.setPeers([{ ...b.member(), peerAddress: `${name}:${b.port}` }]);
-  await until(() => {
-    a.runtime.advance(50);
-    return isConnected(a, 2);
-  }, "connected to the peer");
+  await redial(a, 50, "connected to the peer");
   assert.deepEqual(asked, [name, name, name, name]);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the message arrives");

@@ -4,6 +4,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { createCa, validForDays } from "../../../../certificates/src/index.ts";
+import { listenOn } from "../../../../tests/listen.test-kit.ts";
 import { dialAs } from "../../../testing/transport/rogue-peer.ts";
 import {
   append,
@@ -19,7 +20,7 @@ import {
   until,
 } from "../../../testing/transport/transport.ts";
 import { toNodeId } from "../../raft/index.ts";
-import { boundPort, defaultTransportLimits } from "../options.ts";
+import { defaultTransportLimits } from "../options.ts";
 import type { Purpose } from "./handshake.ts";
 
 const MEBIBYTE = 1_048_576;
@@ -140,9 +141,8 @@ async function startRelay(
     far.pipe(near);
     near.on("data", (bytes: Buffer) => pass(far, bytes));
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
-  return boundPort(server);
+  return await listenOn(server);
 }
 
 const damagedRecord = Buffer.from(`1703030020${"00".repeat(32)}`, "hex");
@@ -208,9 +208,8 @@ test("a connection that is cut in the middle of a TLS record is reestablished", 
       isCut = true;
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
-  const peerAddress = `127.0.0.1:${boundPort(server)}`;
+  const peerAddress = `127.0.0.1:${await listenOn(server)}`;
   a.transport.setPeers([{ ...b.member(), peerAddress }]);
   await until(() => isConnected(a, 2), "connected");
   for (const cut of halves) cut();

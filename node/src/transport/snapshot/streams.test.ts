@@ -6,6 +6,7 @@ import {
   heartbeat,
   isConnected,
   memberAt,
+  startPair,
   startPeer,
   type TestPeer,
   turns,
@@ -106,9 +107,7 @@ function deliver(from: TestPeer, to: TestPeer, source: SnapshotSource): boolean[
 }
 
 test("a snapshot arrives whole, and its acceptance is reported to the sender", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   const source = sourceOf(40);
   const outcomes = deliver(a, b, source);
   const snapshot = await offered(b);
@@ -134,9 +133,7 @@ test("a snapshot arrives whole, and its acceptance is reported to the sender", a
 });
 
 test("during a 50 MB snapshot, heartbeats wait for only a few windows of chunks", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   const outcomes = deliver(a, b, sourceOf(200));
   const snapshot = await offered(b);
   const consumed = consume(snapshot);
@@ -192,9 +189,7 @@ test("a snapshot sender pauses once the maximum number of chunks is unacknowledg
 });
 
 test("a rejected snapshot is reported to the sender, before and while it is read", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   const early = deliver(a, b, sourceOf(20));
   const rejected = await offered(b);
   rejected.reject();
@@ -213,9 +208,7 @@ test("a rejected snapshot is reported to the sender, before and while it is read
 });
 
 test("a broken snapshot connection is reported once to each side", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   const outcomes = deliver(a, b, sourceOf(1_000));
   const snapshot = await offered(b);
   const consumed = consume(snapshot);
@@ -232,9 +225,7 @@ test("a broken snapshot connection is reported once to each side", async (t) => 
 });
 
 test("a snapshot connection that breaks before the first read fails that read", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   deliver(a, b, sourceOf(10));
   const snapshot = await offered(b);
   await a.transport.close();
@@ -245,9 +236,7 @@ test("a snapshot connection that breaks before the first read fails that read", 
 });
 
 test("a snapshot connection that breaks after the last chunk doesn't fail the install", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   deliver(a, b, sourceOf(2));
   const snapshot = await offered(b);
   const consumed = consume(snapshot);
@@ -322,9 +311,7 @@ test("a chunk above the receiver's limit closes the connection", async (t) => {
 });
 
 test("a removed member's snapshot is abandoned", async (t) => {
-  const a = await startPeer(t, 1);
-  const b = await startPeer(t, 2);
-  await connectAll(a, b);
+  const [a, b] = await startPair(t);
   const outcomes = deliver(a, b, sourceOf(1_000));
   await offered(b);
   a.transport.setPeers([a.member()]);

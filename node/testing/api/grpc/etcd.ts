@@ -2,12 +2,14 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import type { Grant } from "@kvcluster/protocol";
+import { PutRequest, PutResponse } from "@kvcluster/protocol/etcd";
 import { etcdMethods } from "../../../src/api/etcd/index.ts";
 import { MessageReader, prefixOf } from "../../../src/api/grpc/framing.ts";
 import { GrpcServer } from "../../../src/api/grpc/index.ts";
 import type { Service } from "../../../src/service/index.ts";
 import type { MemoryNode } from "../../service/memory-node.ts";
 import { makeApi } from "../http/api.ts";
+import { putOf } from "./requests.ts";
 
 interface Codec<Message> {
   encode(message: Message): Uint8Array;
@@ -165,4 +167,10 @@ export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
       await api[Symbol.asyncDispose]();
     },
   };
+}
+
+/** Writes a key through the etcd API. @returns the revision of the write */
+export async function put(etcd: TestEtcd, key: string, value: string): Promise<bigint> {
+  const call = etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]);
+  return (await etcd.ask(call, putOf(key, value))).header?.revision ?? 0n;
 }

@@ -253,8 +253,7 @@ test("the caches notice when prometheus-operator's CRDs are installed and remove
   await until(() => bench.caches.hasSynced);
   assert.deepEqual(bench.caches.capabilities, { serviceMonitor: false, prometheusRule: false });
   bench.changed();
-  await bench.clock.timer(60_000);
-  bench.clock.advance(60_000);
+  await bench.clock.fire(60_000);
   (await bench.server.next(listAt(DISCOVERY))).reply(200, monitors);
   const list = await bench.server.next(listAt(`${DISCOVERY}/servicemonitors`));
   assert.equal(bench.caches.capabilities.serviceMonitor, false, "its objects are not known yet");
@@ -267,8 +266,7 @@ test("the caches notice when prometheus-operator's CRDs are installed and remove
   watch.open();
   watch.send("ADDED", child("another"));
   await until(() => bench.caches.childrenOf(KEY).length === 2);
-  await bench.clock.timer(60_000);
-  bench.clock.advance(60_000);
+  await bench.clock.fire(60_000);
   (await bench.server.next(listAt(DISCOVERY))).reject(404, "NotFound");
   await watch.closed();
   assert.deepEqual(bench.caches.capabilities, { serviceMonitor: false, prometheusRule: false });
@@ -278,14 +276,12 @@ test("the caches notice when prometheus-operator's CRDs are installed and remove
 test("a failed API discovery leaves the known capabilities unchanged", async (t) => {
   const bench = await start(t);
   await fill(bench);
-  await bench.clock.timer(60_000);
-  bench.clock.advance(60_000);
+  await bench.clock.fire(60_000);
   (await bench.server.next(listAt(DISCOVERY))).reply(200, monitors);
   const list = await bench.server.next(listAt(`${DISCOVERY}/servicemonitors`));
   list.reply(200, { metadata: { resourceVersion: "5" }, items: [] });
   await until(() => bench.caches.capabilities.serviceMonitor);
-  await bench.clock.timer(60_000);
-  bench.clock.advance(60_000);
+  await bench.clock.fire(60_000);
   (await bench.server.next(listAt(DISCOVERY))).reject(403, "Forbidden");
   await bench.clock.timer(60_000);
   assert.equal(bench.caches.capabilities.serviceMonitor, true);

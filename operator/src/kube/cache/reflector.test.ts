@@ -155,8 +155,7 @@ test("the reflector retries an overloaded server after its Retry-After delay", a
   const bench = await start(t);
   const busy = { "retry-after": "7" };
   (await bench.server.next()).reject(429, "TooManyRequests", busy);
-  await bench.clock.timer(7000);
-  bench.clock.advance(7000);
+  await bench.clock.fire(7000);
   replyList(await bench.server.next(), "5");
 });
 
@@ -165,8 +164,7 @@ test("a list that hangs times out after 30 s and is retried", async (t) => {
   const hung = await bench.server.next();
   bench.clock.advance(30_000);
   await hung.closed();
-  await bench.clock.timer(800);
-  bench.clock.advance(800);
+  await bench.clock.fire(800);
   replyList(await bench.server.next(), "5");
   await bench.server.next();
   assert.deepEqual(bench.log, ["timeout, again in 800", "listed 0: start"]);
@@ -176,8 +174,7 @@ test("a rejected watch is reopened at the same version, without a new list", asy
   const bench = await start(t);
   replyList(await bench.server.next(), "5");
   (await bench.server.next()).reject(503, "ServiceUnavailable");
-  await bench.clock.timer(800);
-  bench.clock.advance(800);
+  await bench.clock.fire(800);
   const watch = await bench.server.next();
   assert.deepEqual([watch.query("watch"), watch.query("resourceVersion")], ["true", "5"]);
 });
@@ -186,8 +183,7 @@ test("a connection reset in the middle of a watch loses no event", async (t) => 
   const bench = await startWatching(t);
   await settle(bench, bench.watch, "6");
   bench.watch.reset();
-  await bench.clock.timer(800);
-  bench.clock.advance(800);
+  await bench.clock.fire(800);
   const again = await bench.server.next();
   assert.equal(again.query("resourceVersion"), "6");
   again.open();
@@ -200,8 +196,7 @@ test("a received watch event resets the retry backoff", async (t) => {
   const bench = await start(t);
   for (const delay of [800, 1600]) {
     (await bench.server.next()).reject(500, "InternalError");
-    await bench.clock.timer(delay);
-    bench.clock.advance(delay);
+    await bench.clock.fire(delay);
   }
   replyList(await bench.server.next(), "5");
   const watch = await bench.server.next();
@@ -252,8 +247,7 @@ test("a watch that is silent for 150 s is dropped and opened again", async (t) =
   await settle(bench, bench.watch, "7");
   bench.clock.advance(150_000);
   await bench.watch.closed();
-  await bench.clock.timer(800);
-  bench.clock.advance(800);
+  await bench.clock.fire(800);
   assert.equal((await bench.server.next()).query("resourceVersion"), "7");
   assert.equal(bench.log.at(-1), "timeout, again in 800");
 });
@@ -261,8 +255,7 @@ test("a watch that is silent for 150 s is dropped and opened again", async (t) =
 test("watches that the server closes immediately are reopened with backoff", async (t) => {
   const bench = await startWatching(t);
   bench.watch.end();
-  await bench.clock.timer(800);
-  bench.clock.advance(800);
+  await bench.clock.fire(800);
   const again = await bench.server.next();
   again.open();
   again.end();
@@ -314,8 +307,7 @@ test("the reflector relists every ten minutes and reports only objects that diff
 test("a malformed watch event counts as a failure and triggers a relist", async (t) => {
   const bench = await startWatching(t);
   bench.watch.send("ADDED", { metadata: { name: "nameless" } });
-  await bench.clock.timer(800);
-  bench.clock.advance(800);
+  await bench.clock.fire(800);
   replyList(await bench.server.next(), "9");
   await bench.server.next();
   assert.equal(bench.log.at(-2), "malformed, again in 800");

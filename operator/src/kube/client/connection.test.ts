@@ -115,8 +115,7 @@ test("a read is retried after a 5xx with growing delays, at most three times", a
   const failed = failure(server.connect(clock).request(get));
   for (const delay of [250, 500, 1000]) {
     (await server.next()).reject(503, "ServiceUnavailable");
-    await clock.timer(delay);
-    clock.advance(delay);
+    await clock.fire(delay);
   }
   (await server.next()).reject(503, "ServiceUnavailable");
   assert.equal((await failed).code, "unavailable");
@@ -141,8 +140,7 @@ test("after a 429, even a write is retried once the Retry-After delay has passed
   const clock = new ManualClock();
   const response = server.connect(clock).request(post);
   (await server.next()).reject(429, "TooManyRequests", { "retry-after": "7" });
-  await clock.timer(7000);
-  clock.advance(7000);
+  await clock.fire(7000);
   (await server.next()).reply(201, { done: true });
   assert.deepEqual(await response, { done: true });
 });
@@ -203,8 +201,7 @@ test("after a 401, a request is retried once with reloaded credentials", async (
   assert.equal(rejected.headers["authorization"], "Bearer old");
   config.users = [{ ...user, token: "new" }];
   rejected.reject(401, "Unauthorized");
-  await clock.timer(0);
-  clock.advance(0);
+  await clock.fire(0);
   const second = await server.next();
   assert.equal(second.headers["authorization"], "Bearer new");
   second.reject(401, "Unauthorized");

@@ -8,9 +8,7 @@ async function* inPieces(text: string, size: number): AsyncGenerator<Uint8Array>
 }
 
 async function readAll(text: string, size: number): Promise<readonly WatchEvent[]> {
-  const events: WatchEvent[] = [];
-  for await (const event of watchEvents(inPieces(text, size))) events.push(event);
-  return events;
+  return Array.fromAsync(watchEvents(inPieces(text, size)));
 }
 
 test("watch events are reassembled wherever the stream is split, even within a character", async () => {

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect, createServer as createTlsServer } from "node:tls";
 import { createCa, issueCertificate, validForDays } from "@kvcluster/certificates";
+import { listenOn } from "../../../../tests/listen.test-kit.ts";
 import { base64, clusterWith, live } from "../../../testing/kube/kube-fixtures.ts";
 import { ManualClock, ScriptedApiServer } from "../../../testing/kube/scripted-api-server.ts";
 import { type ObservedCertificates, serviceHosts } from "../../model/index.ts";
@@ -51,9 +51,7 @@ class Secrets {
 async function shakeHands(secrets: Secrets, ca: string, host: string): Promise<string> {
   const [cert, key] = ["tls.crt", "tls.key"].map((one) => secrets.text("store-certificate", one));
   const server = createTlsServer({ cert, key }).on("tlsClientError", () => undefined);
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
+  const port = await listenOn(server);
   const socket = connect({ port, host: "127.0.0.1", ca, servername: host });
   const reported = await once(socket, "secureConnect").then(
     () => "trusted",

@@ -126,8 +126,7 @@ test("signing keys are reread every five minutes, and sooner until the first rea
   const stop = new AbortController();
   const ended = issuer.run(stop.signal);
   (await server.next()).reject(403, "Forbidden");
-  await clock.timer(15_000);
-  clock.advance(15_000);
+  await clock.fire(15_000);
   (await server.next()).reply(200, { issuer: ISSUER });
   (await server.next()).reply(200, { keys: [{ kid: "a" }] });
   await clock.timer(300_000);

@@ -2,15 +2,14 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { makeDirectory } from "../../../temporary-directory.test-kit.ts";
 import { mustRun, type Ran, run } from "../../harness/kube.test-kit.ts";
 import { stage, store } from "./fixture.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = makeDirectory();
 // In a clone, a symlink turns `kv` into a kubectl plugin.
 symlinkSync(join(import.meta.dirname, "../../../../cli/bin/kv.js"), join(directory, "kubectl-kv"));
 

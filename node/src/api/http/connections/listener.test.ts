@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, connect as connectPlain, type Socket } from "node:net";
+import { connect as connectPlain, type Socket } from "node:net";
 import { test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import {
@@ -9,6 +9,7 @@ import {
   issueCertificate,
   validForDays,
 } from "../../../../../local/src/index.ts";
+import { listenOn } from "../../../../../tests/listen.test-kit.ts";
 import { makeApiWith, until } from "../../../../testing/api/http/api.ts";
 import { REQUESTS_AHEAD_MAX } from "../response/response-limits.ts";
 import { createListener, readyEvent } from "./listener.ts";
@@ -128,9 +129,8 @@ test(
       errors.push(error);
       socket.destroy();
     });
-    await once(server.listen(0, "127.0.0.1"), "listening");
+    const port = await listenOn(server);
     t.after(() => server.close());
-    const { port } = server.address() as AddressInfo;
     const socket = connect({ host: "127.0.0.1", port, ca: ca.cert });
     socket.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
     await once(server, "request");

@@ -1,10 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { base64 } from "../../../../testing/api/grpc/gateway.ts";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
-
-function base64(text: string): string {
-  return Buffer.from(text).toString("base64");
-}
 
 function batch(api: TestApi, operations: unknown, headers: Record<string, string> = {}) {
   return api.send({ method: "POST", url: "/v1/batch", payload: { operations }, headers });

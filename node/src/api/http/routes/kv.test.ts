@@ -54,30 +54,11 @@ test("keys can have any bytes: raw or encoded slashes, percent, plus, NUL, 0xff,
     const got = await api.send({ url: `/v1/kv/${other}` });
     assert.equal(got.body, one);
   }
-  for (const key of [
-    "%00",
-    "%FF%FE",
-    "%25",
-    "%23",
-    "%3F",
-    "a//b",
-    "a%2F..%2Fb",
-    "{key}",
-    "a%20b",
-  ]) {
+  const keys = ["%00", "%FF%FE", "%25", "%23", "%3F", "a//b", "a%2F..%2Fb", "{key}", "a%20b"];
+  for (const key of keys) {
     await api.send({ method: "PUT", url: `/v1/kv/${key}`, payload: key });
   }
-  for (const key of [
-    "%00",
-    "%FF%FE",
-    "%25",
-    "%23",
-    "%3F",
-    "a//b",
-    "a%2F..%2Fb",
-    "{key}",
-    "a%20b",
-  ]) {
+  for (const key of keys) {
     assert.equal((await api.send({ url: `/v1/kv/${key}` })).body, key);
   }
 });

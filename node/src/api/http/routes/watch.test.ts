@@ -59,24 +59,17 @@ test("small watch events are sent in one chunk, and a read error doesn't lose th
   const options = { headers: { authorization: api.bearer() } };
   const response = await fetch(`http://${address}/v1/watch?prefix=a/&revision=1`, options);
   assert.ok(response.body !== null);
-  const pieces: string[] = [];
-  for await (const piece of response.body.pipeThrough(new TextDecoderStream())) pieces.push(piece);
+  const pieces = await Array.fromAsync(response.body.pipeThrough(new TextDecoderStream()));
   const together = pieces.filter((piece) => piece.includes("event: changes"));
   assert.equal(together.length, 1, pieces.join("---"));
   assert.equal(together[0]?.match(/^event: changes$/gm)?.length, 4);
   assert.match(pieces.at(-1) ?? "", /event: error\ndata: .*"INTERNAL"/);
 });
 
-test("a change is read once for all who watch it", async () => {
+test("a change is read once for all who watch it", async (t) => {
   await using api = await makeApi();
   const address = await api.server.listen("127.0.0.1:0");
-  const { reader } = api.node.memory;
-  const getAt = reader.getAt.bind(reader);
-  let reads = 0;
-  reader.getAt = (...place) => {
-    reads += 1;
-    return getAt(...place);
-  };
+  const reads = t.mock.method(api.node.memory.reader, "getAt").mock;
   const options = { headers: { authorization: api.bearer() } };
   const streams = await Promise.all(
     Array.from({ length: 5 }, async () => {
@@ -92,10 +85,10 @@ test("a change is read once for all who watch it", async () => {
     assert.match((await stream.read()).value ?? "", /event: changes/);
     await stream.cancel();
   }
-  assert.equal(reads, 1);
+  assert.equal(reads.callCount(), 1);
 });
 
-test("the previous values of a watched range delete don't stay in memory", async () => {
+test("the previous values of a watched range delete don't stay in memory", async (t) => {
   await using api = await makeApi();
   const keys = 800;
   const value = Buffer.alloc(5_900).toString("base64");
@@ -108,13 +101,7 @@ test("the previous values of a watched range delete don't stay in memory", async
   }
   const deleted = await api.send({ method: "DELETE", url: "/v1/kv?prefix=a/" });
   const address = await api.server.listen("127.0.0.1:0");
-  const { reader } = api.node.memory;
-  const getAt = reader.getAt.bind(reader);
-  let reads = 0;
-  reader.getAt = (...place) => {
-    reads += 1;
-    return getAt(...place);
-  };
+  const reads = t.mock.method(api.node.memory.reader, "getAt").mock;
   const options = { headers: { authorization: api.bearer() } };
   const from = `prefix=a/&previous=true&revision=${deleted.json().revision}`;
   const readAll = async (): Promise<void> => {
@@ -127,9 +114,9 @@ test("the previous values of a watched range delete don't stay in memory", async
     }
   };
   await readAll();
-  assert.equal(reads, keys);
+  assert.equal(reads.callCount(), keys);
   await readAll();
-  assert.ok(reads > keys, "all texts were kept");
+  assert.ok(reads.callCount() > keys, "all texts were kept");
 });
 
 test("a node that shuts down ends all watches with an error, without waiting", async () => {
