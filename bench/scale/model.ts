@@ -36,6 +36,7 @@ export const STORAGE: StorageOptions = {
   ...STORAGE_DEFAULTS,
   zeroFillBytes: 64 * 1024,
   recordCacheBytes: 64 * 1024,
+  overlay: { ...STORAGE_DEFAULTS.overlay, filterBytes: 1024 },
 };
 
 /** Returns a deterministic splitmix generator of random numbers in [0, 1). */

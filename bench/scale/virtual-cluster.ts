@@ -18,7 +18,6 @@ import {
 import { Replica, type Runtime, type SealingKeys } from "../../node/src/replica/index.ts";
 import { createMember } from "../../node/src/storage/data-dir/member-files.ts";
 import type { StorageOptions } from "../../node/src/storage/options.ts";
-import type { WriterResponse } from "../../node/src/storage/writer/messages.ts";
 import {
   openSimulatedStorage,
   SIMULATED_ROOT,
@@ -269,10 +268,14 @@ export class VirtualCluster {
         monotonicMs: () => time.nowUs / 1000,
         later: (delayUs, task) => void time.schedule(delayUs, task),
         hopUs: HOP_US,
-        workUs: (responses) => this.#workUs(responses),
-        syncUs: () => {
+        workUs: (responses) =>
+          responses.reduce(
+            (us, one) => us + (one.type === "applied" ? one.entries * APPLY_US : 0),
+            0,
+          ),
+        syncUs: (bytes) => {
           this.#syncs += 1;
-          return SYNC_US;
+          return SYNC_US + bytes / DISK_BYTES_PER_US;
         },
       },
       onPowerLoss: fail,
@@ -282,25 +285,12 @@ export class VirtualCluster {
     });
   }
 
-  /** Returns the simulated µs that the writer thread spent on the given syncs and applies. */
-  #workUs(responses: readonly WriterResponse[]): number {
-    let us = 0;
-    for (const response of responses) {
-      if (response.type === "appended") {
-        this.#syncs += 1;
-        us += SYNC_US + response.bytes / DISK_BYTES_PER_US;
-      } else if (response.type === "applied") {
-        us += response.entries * APPLY_US;
-      }
-    }
-    return us;
-  }
-
   #runtime(random: () => number): Runtime {
     const { time } = this;
     // A random phase keeps the nodes' timers from firing at the same moment.
     const phaseMs = random() * this.#model.options.tickMs;
     return {
+      soon: (task) => void time.schedule(0, task),
       defer: (task) => void time.schedule(TURN_US, task),
       after: (ms, task) => time.schedule(ms * 1000, task),
       every: (ms, task) => {

@@ -15,6 +15,8 @@ const REACHED_MIN: Readonly<Record<string, number>> = {
   "admin remove done": 20,
   "admin transfer done": 15,
   "admin updateAddresses done": 1,
+  "applies in the overlay": 10_000,
+  "applies in the writer thread": 10_000,
   "completed batch": 250,
   "completed compact": 150,
   "completed delete": 500,

@@ -6,7 +6,7 @@ import { isLong } from "../budget.test-kit.ts";
 import { SeedRange } from "./seed-range.test-kit.ts";
 
 /** `make test` plays five short runs that have different kinds of faults. */
-const SEEDS = isLong ? Array.from({ length: 30 }, (_, at) => at + 1) : [7, 12, 20, 21, 25];
+const SEEDS = isLong ? Array.from({ length: 30 }, (_, at) => at + 1) : [7, 12, 21, 24, 25];
 
 const range = await SeedRange.load();
 

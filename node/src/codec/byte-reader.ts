@@ -4,7 +4,6 @@
  */
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
-const TWO_POW_32 = 0x1_0000_0000;
 
 /** Thrown if, and only if, the input bytes don't match the expected format. */
 export class DecodeError extends Error {
@@ -26,12 +25,10 @@ export class NewerVersionError extends DecodeError {
 
 export class ByteReader {
   readonly #bytes: Uint8Array;
-  readonly #view: DataView;
   #at = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
   /** Offset of the next read. */
@@ -45,28 +42,37 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.#view.getUint8(this.#take(1));
+    return this.#integer(1);
   }
 
   u16(): number {
-    return this.#view.getUint16(this.#take(2));
+    return this.#integer(2);
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#take(4));
+    return this.#integer(4);
   }
 
   /** Reads an unsigned 64-bit integer. @throws DecodeError if it's above 2^53 - 1 */
   u64(): number {
-    const at = this.#take(8);
-    const value = this.#view.getUint32(at) * TWO_POW_32 + this.#view.getUint32(at + 4);
+    const at = this.#at;
+    const value = this.#integer(8);
     if (!Number.isSafeInteger(value)) throw new DecodeError(`number above 2^53 - 1 at byte ${at}`);
     return value;
   }
 
   /** Reads an unsigned 64-bit integer as a bigint. */
   big64(): bigint {
-    return this.#view.getBigUint64(this.#take(8));
+    return (BigInt(this.u32()) << 32n) | BigInt(this.u32());
+  }
+
+  /** Reads a big-endian integer. Creating a DataView would cost more than most messages do. */
+  #integer(count: number): number {
+    const start = this.#take(count);
+    let value = 0;
+    for (let at = start; at < start + count; at += 1)
+      value = 256 * value + (this.#bytes[at] as number);
+    return value;
   }
 
   /** Reads `count` bytes, and returns a view of the input. */

@@ -99,21 +99,28 @@ export function list<T>(format: Format<T>): Format<readonly T[]> {
 /** The format of each field of `T`. An optional field needs `or(format, undefined)`. */
 export type Fields<T> = { readonly [Name in keyof T & string]: Format<T[Name]> };
 
+/**
+ * Returns the format of an object, whose fields are stored in order. A field that decodes to
+ * undefined is left out.
+ *
+ * Each struct gets functions of its own, as Ajv's schemas do. V8 can't optimize one loop that
+ * accesses the fields of all structs by name, and every Raft message and command passes here.
+ */
 export function struct<T>(fields: NoInfer<Fields<T>>): Format<T> {
-  const entries = Object.entries(fields) as [keyof T, Format<T[keyof T]>][];
-  return {
-    write: (writer, value) => {
-      for (const [name, format] of entries) format.write(writer, value[name]);
-    },
-    read: (reader) => {
-      const value = {} as T;
-      for (const [name, format] of entries) {
-        const field = format.read(reader);
-        if (field !== undefined) value[name] = field;
-      }
-      return value;
-    },
-  };
+  const names = Object.keys(fields).map((name) => JSON.stringify(name));
+  const each = (line: (name: string, at: number) => string): string => names.map(line).join("");
+  const source = `
+    ${each((name, at) => `const format${at} = fields[${name}];`)}
+    return {
+      write(writer, value) { ${each((name, at) => `format${at}.write(writer, value[${name}]);`)} },
+      read(reader) {
+        const value = {};
+        let field;
+        ${each((name, at) => `if ((field = format${at}.read(reader)) !== undefined) value[${name}] = field;`)}
+        return value;
+      },
+    };`;
+  return new Function("fields", source)(fields);
 }
 
 type Variant<T, Tag extends keyof T, Name> = T extends unknown
@@ -146,14 +153,16 @@ export function unionBy<T, Tag extends keyof T>(
   fieldsByName: NoInfer<Variants<T, Tag>>,
 ): Format<T> {
   const formats = variants<T, Tag>(tag, fieldsByName);
-  const names = oneOf(Object.keys(formats) as (T[Tag] & string)[]);
+  const byName = new Map<unknown, Format<T>>(Object.entries(formats));
+  const choice = oneOf([...byName.values()]);
   return {
     write: (writer, value) => {
-      const name = value[tag] as T[Tag] & string;
-      names.write(writer, name);
-      formats[name].write(writer, value);
+      const format = byName.get(value[tag]);
+      if (format === undefined) throw new RangeError(`unknown variant ${String(value[tag])}`);
+      choice.write(writer, format);
+      format.write(writer, value);
     },
-    read: (reader) => formats[names.read(reader)].read(reader),
+    read: (reader) => choice.read(reader).read(reader),
   };
 }
 

@@ -6,6 +6,7 @@
  * The ring only proposes its active key. The cluster switches to that key (replica/) once every
  * member has it: a value must never be encrypted with a key that another node lacks.
  */
+
 import { isSameKey, type SealingKey } from "../kv/index.ts";
 import type { Runtime, SealingKeys } from "../replica/index.ts";
 import { CryptoError, type CryptoErrorCode } from "./crypto-error.ts";
@@ -13,7 +14,7 @@ import { fingerprint, type KeyRing, loadKeyRing } from "./key-ring.ts";
 import { KeyUse } from "./key-use.ts";
 import { type FileVersion, privateFileVersion } from "./private-file.ts";
 import { RequestFingerprints } from "./request-fingerprint.ts";
-import { type CipherStats, keyIdOf, ValueCipher } from "./value-cipher.ts";
+import { type Allocate, type CipherStats, keyIdOf, ValueCipher } from "./value-cipher.ts";
 import type { WrappedKeys } from "./wrapped-keys.ts";
 
 /** Delay between two attempts to reach the key service. */
@@ -141,8 +142,8 @@ export class Encryption implements SealingKeys {
   }
 
   /** Decrypts the stored value of the data key `keyName`. */
-  open(keyName: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
-    return this.#cipher.open(keyName, sealed, scratch);
+  open(keyName: Uint8Array, sealed: Uint8Array, allocate?: Allocate): Uint8Array {
+    return this.#cipher.open(keyName, sealed, allocate);
   }
 
   /** Returns a keyed hash of a request. @throws CryptoError SEALING_KEY_MISSING */

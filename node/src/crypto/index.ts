@@ -12,6 +12,6 @@ export {
 export { KeyUse } from "./key-use.ts";
 export { KmsPlugin } from "./kms-plugin.ts";
 export { createPrivateFile, syncDirectory } from "./private-file.ts";
-export { keyIdOf, ValueCipher } from "./value-cipher.ts";
+export { keyIdOf, reusing, ValueCipher } from "./value-cipher.ts";
 export { wrapKeyRing } from "./wrap-key-ring.ts";
 export { WrappedKeys, wrapKey } from "./wrapped-keys.ts";

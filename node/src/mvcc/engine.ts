@@ -98,6 +98,8 @@ export interface Engine {
    *   at least one.
    */
   getMany(keys: readonly Uint8Array[], msMax?: number): readonly (Uint8Array | undefined)[];
+  /** Reads keys without waiting for the disk. Returns null if one of them isn't in memory. */
+  getCached(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | null;
   iterate(range: EngineRange): EngineIterator;
   /** Creates an empty write batch. */
   createBatch(): EngineBatch;

@@ -5,7 +5,7 @@
 import module from "node:module";
 
 /** The add-on's API version. Raise it with every change, so that an older build is ignored. */
-const INTERFACE_VERSION = 4;
+const INTERFACE_VERSION = 5;
 
 type Cipher = { readonly __native: "cipher" };
 type Scan = { readonly __native: "scan" };
@@ -30,6 +30,8 @@ export interface CipherAddon {
 export interface StorageAddon {
   /** Reads many keys, packed in one buffer like the result. Stops after `msMax`, unless 0. */
   getMany(database: bigint, keys: Uint8Array, msMax: number): Buffer;
+  /** Reads packed keys from the memtables and the block cache, up to the first that isn't there. */
+  getCached(database: bigint, keys: Uint8Array): Buffer;
   /** Creates an iterator that stops before `end`. */
   openScan(database: bigint, end: Uint8Array, fillsCache: 0 | 1): Scan;
   seekScan(scan: Scan, key: Uint8Array): void;

@@ -18,8 +18,12 @@ export function quorumIndex(
   voters: readonly NodeId[],
   matchIndex: (id: NodeId) => LogIndex,
 ): LogIndex {
-  const indexes = voters.map(matchIndex).sort((a, b) => b - a);
-  return indexes[quorumSize(voters.length) - 1] ?? toLogIndex(0);
+  let highest = toLogIndex(0);
+  for (const voter of voters) {
+    const index = matchIndex(voter);
+    if (index > highest && hasQuorum(voters, (id) => matchIndex(id) >= index)) highest = index;
+  }
+  return highest;
 }
 
 export type VoteOutcome = "won" | "lost" | "pending";

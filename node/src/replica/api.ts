@@ -5,7 +5,7 @@
  * `AdminPort`.
  */
 import type { Alarm } from "@kvcluster/protocol";
-import type { Command, CommandResult, Revision } from "../kv/index.ts";
+import type { Command, CommandResult } from "../kv/index.ts";
 import type {
   ClusterId,
   Incarnation,
@@ -21,6 +21,7 @@ import type {
   LeaseChange,
   LeaseQuery,
   PendingChange,
+  ReplicaObserver,
   SnapshotSource,
   StateSummary,
   StorageStats,
@@ -211,6 +212,8 @@ export interface ReplicaService {
   admin(request: AdminRequest, deadlineMs: number): Promise<LogIndex>;
   /** Returns this node's own view, without contacting other members. */
   status(): ReplicaStatus;
+  /** Returns the parts of the status that every response needs. It's much cheaper. */
+  position(): Pick<ReplicaStatus, "raft" | "state">;
   /** Returns the sizes of the log and the state on disk. */
   storageStats(): StorageStats;
 }
@@ -239,7 +242,7 @@ export interface JoinRequest {
 }
 
 /** Callbacks that get the latest revision after each applied batch. They must not throw. */
-export type AppliedListeners = Set<(revision: Revision) => void>;
+export type AppliedListeners = Set<ReplicaObserver["onApplied"]>;
 
 /** The `iss` and `sub` claims of a client's token. */
 export interface ClientIdentity {

@@ -31,6 +31,8 @@ export type {
   AdminRequest,
   Announcement,
   Applied,
+  AppliedChange,
+  AppliedChanges,
   ComparedHashes,
   Divergence,
   ExpiredLease,
@@ -79,4 +81,4 @@ export type {
   ShardPosition,
   StateReader,
 } from "./state-reader.ts";
-export { codeOf, Deadline, nextChunk, sleep, tolerate } from "./tasks.ts";
+export { codeOf, Deadline, nextChunk, sleep, soon, tolerate } from "./tasks.ts";

@@ -9,10 +9,14 @@
 import type {
   ClusterSettings,
   CommandResult,
+  EventPosition,
+  KvRecord,
   LeaseEnd,
   Revision,
   SealingKey,
+  StoredEvent,
   StoredLease,
+  StoredRecord,
 } from "../kv/index.ts";
 import type {
   ClusterId,
@@ -118,6 +122,27 @@ export interface ExpiredLease {
   readonly deleted: number;
 }
 
+/** A put or delete that was just applied, with the key's records. */
+export interface AppliedChange extends EventPosition, StoredEvent {
+  /** The key as a Latin-1 string. */
+  readonly order: string;
+  /** The key's record after the change. Undefined for a delete. */
+  readonly record: KvRecord | undefined;
+  /** The key's record before the change. Undefined if the change created the key. */
+  readonly previous: StoredRecord | undefined;
+}
+
+/** All changes of a batch of entries. They must be used before the callback that got them returns. */
+export interface AppliedChanges {
+  /** The store's revision before the first change. */
+  readonly after: Revision;
+  readonly list: readonly AppliedChange[];
+  readonly source: {
+    /** Returns a change's previous record with its value, or null if that needs a disk read. */
+    previousOf(change: AppliedChange): KvRecord | undefined | null;
+  };
+}
+
 /** The outcome of one call of `Storage.apply`. */
 export interface Applied {
   readonly summary: StateSummary;
@@ -127,6 +152,8 @@ export interface Applied {
   readonly leases: readonly LeaseChange[];
   /** Set if a `verifyHash` entry found a different hash. That finding is already durable. */
   readonly divergence: Divergence | null;
+  /** The batch's changes, if they are in memory. Otherwise they must be read as events. */
+  readonly changes?: AppliedChanges;
 }
 
 /** What a snapshot is for. One sent to a member includes old revisions, and a backup doesn't. */
@@ -394,6 +421,8 @@ export interface SealingKeys {
 export interface Runtime {
   /** Runs `task` soon, after the tasks that are already queued (`setImmediate`). */
   defer(task: () => void): void;
+  /** Runs `task` when the current callback has returned, before any I/O (a microtask). */
+  soon(task: () => void): void;
   /** Calls `task` every `ms` until the returned function is called. */
   every(ms: number, task: () => void): () => void;
   /** Calls `task` once after `ms` unless the returned function is called before. */
@@ -411,7 +440,7 @@ export interface Runtime {
 /** Receives the driver's events, for watches, the log and metrics. Calls are synchronous. */
 export interface ReplicaObserver {
   /** Called on the hot path after each applied batch, with the latest readable revision. */
-  onApplied(revision: Revision): void;
+  onApplied(revision: Revision, changes?: AppliedChanges): void;
   /** Called when the Raft membership changes, possibly before the change is committed. */
   onConfiguration(configuration: Configuration): void;
   /** Called when a committed configuration has removed this node. */

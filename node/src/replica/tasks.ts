@@ -48,3 +48,13 @@ export function nextChunk(source: SnapshotSource): Promise<Uint8Array | null> {
     });
   });
 }
+
+const resolved = Promise.resolve();
+
+/**
+ * Runs a task when the current callback has returned, before any I/O. It's `queueMicrotask` without
+ * that function's `AsyncResource`, which costs more than many of the tasks on the path of a write.
+ */
+export function soon(task: () => void): void {
+  void resolved.then(task);
+}

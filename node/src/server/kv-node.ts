@@ -475,10 +475,10 @@ export class KvNode implements NodeService {
       transport: new GuardedTransport(transport, monitor),
       runtime,
       observer: {
-        onApplied: (revision) => {
+        onApplied: (revision, changes) => {
           this.#checkShard(replica);
           shards?.onApplied();
-          for (const listener of this.applied) listener(revision);
+          for (const listener of this.applied) listener(revision, changes);
         },
         onConfiguration: ({ members }) => log.info({ members }, "configuration changed"),
         onRemoved: () => log.warn({ ...identity }, "removed from the cluster"),
@@ -604,6 +604,7 @@ export class KvNode implements NodeService {
     const volumeBytes = sizeOfVolume(directory.path);
     const shares = diskShares(config, volumeBytes);
     const reserve = reserveBytes(config.storage.freeBytesMin, volumeBytes);
+    const { overlay } = STORAGE_DEFAULTS;
     return openStorage({
       directory,
       origin,
@@ -621,6 +622,7 @@ export class KvNode implements NodeService {
         segmentBytes: config.log.segmentBytes,
         catchUpBytesMax: config.log.snapshotCatchupBytes,
         recordCacheBytes,
+        overlay: { ...overlay, bytesMax: Math.min(overlay.bytesMax, recordCacheBytes / 2) },
       },
       rocks: {
         ...ROCKS_DEFAULTS,

@@ -2,8 +2,10 @@
  * The production timers, clocks, randomness and fatal error handler. The replica must get the time
  * only from here, so that the simulator can replace it.
  */
+
 import { performance } from "node:perf_hooks";
 import type { Runtime } from "../replica/index.ts";
+import { soon } from "../replica/index.ts";
 
 /** Creates the real timers and clocks. @param onFatal must end the process, and never return */
 export function createRealRuntime(onFatal: (error: Error) => never): Runtime {
@@ -11,6 +13,7 @@ export function createRealRuntime(onFatal: (error: Error) => never): Runtime {
     defer: (task) => {
       setImmediate(task);
     },
+    soon,
     every: (ms, task) => {
       const timer = setInterval(task, ms);
       return () => clearInterval(timer);

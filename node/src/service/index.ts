@@ -47,7 +47,7 @@ export {
   keyToJson,
   type RangePage,
 } from "./kv/keys.ts";
-export type { KeyOfRange, StoredKey } from "./kv/read-view.ts";
+export type { KeyOfRange, Row, StoredKey } from "./kv/read-view.ts";
 export type { RangeQuery, Selection, SortOrder } from "./kv/selection.ts";
 export { rangeLimitsOf } from "./kv/sizes.ts";
 export type {
@@ -65,7 +65,7 @@ export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
 export { Semaphore } from "./limits/semaphore.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
-export type { Change } from "./watch/changes.ts";
+export type { AppliedEvent, Change } from "./watch/changes.ts";
 export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";
 export type { EventBatch, EventSource, WatchEncoder, WatchStream } from "./watch/stream.ts";

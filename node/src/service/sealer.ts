@@ -1,6 +1,9 @@
 /** The port through which values are encrypted before they are proposed and decrypted when read. */
 import { ApiError } from "./api-error.ts";
 
+/** Returns the memory into which a value of `bytes` bytes is decrypted. */
+export type Allocate = (bytes: number) => Uint8Array;
+
 /** Authenticated encryption of values. crypto/ implements it. All calls are synchronous. */
 export interface Sealer {
   /**
@@ -10,10 +13,10 @@ export interface Sealer {
   seal(key: Uint8Array, value: Uint8Array): Uint8Array;
   /**
    * Decrypts a value.
-   * @param scratch memory that the result may use, to save an allocation
+   * @param allocate may be called once for the result's memory, to save a copy
    * @throws Error if its encryption key is unknown or authentication fails
    */
-  open(key: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array;
+  open(key: Uint8Array, sealed: Uint8Array, allocate?: Allocate): Uint8Array;
   /**
    * Returns a keyed 16-byte hash that reveals only whether two requests are the same.
    * @param parameters the request's method and parameters as a JSON array
@@ -28,10 +31,10 @@ export function lazyValue(
   sealer: Sealer,
   key: Uint8Array,
   sealed: Uint8Array,
-): (scratch?: ArrayBuffer) => Uint8Array {
-  return (scratch) => {
+): (allocate?: Allocate) => Uint8Array {
+  return (allocate) => {
     try {
-      return sealer.open(key, sealed, scratch);
+      return sealer.open(key, sealed, allocate);
     } catch (cause) {
       throw new ApiError("VALUE_UNREADABLE", "a stored value could not be decrypted", { cause });
     }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { SimulatedCrash, SimulatedFiles } from "../../testing/storage/simulated-files.ts";
@@ -52,20 +52,6 @@ for (const [name, withDirectory] of [
         assert.equal(file.read(into, 14), 0);
         file.close();
         assert.equal(readWhole(files, `${directory}/a`)[0], 0);
-      });
-    });
-
-    it("a background sync calls back when it's done", async () => {
-      await new Promise<void>((resolve) => {
-        withDirectory((files, directory) => {
-          const file = files.create(`${directory}/a`);
-          file.write([bytesOf("abc")], 0);
-          file.syncLater((error) => {
-            assert.equal(error, undefined);
-            file.close();
-            resolve();
-          });
-        });
       });
     });
 
@@ -204,4 +190,15 @@ describe("the in-memory file system that simulates crashes and disk errors", () 
     files.crash();
     assert.deepEqual([...readWhole(files, "/a")], [0, 0, 128, 0]);
   });
+});
+
+it("a durable file finishes its write even if it's closed meanwhile", async (context) => {
+  const path = join(mkdtempSync(join(tmpdir(), "kv-files-")), "a");
+  context.after(() => rmSync(dirname(path), { recursive: true }));
+  realFiles.create(path).close();
+  const file = realFiles.openDurable(path);
+  const written = new Promise((done) => file.write([bytesOf("ab"), bytesOf("c")], 1, done));
+  file.close();
+  assert.equal(await written, undefined);
+  assert.deepEqual([...readWhole(realFiles, path)], [0, 97, 98, 99]);
 });

@@ -1,13 +1,16 @@
 /**
  * The storage layer's file system interface, and its implementation on node:fs. The calls are
- * synchronous, because they run in the writer thread or at startup.
+ * synchronous, because they run in the writer thread or at startup. Only a `DurableFile` is used on
+ * the main thread.
  *
  * Nothing here retries. After a failed fdatasync, the page cache may have dropped the dirty pages,
  * and a second call would report success (PostgreSQL's "fsyncgate"). The caller must crash and
  * recover from disk.
  */
 import {
+  close,
   closeSync,
+  constants,
   existsSync,
   fdatasync,
   fdatasyncSync,
@@ -15,6 +18,7 @@ import {
   fsyncSync,
   ftruncateSync,
   mkdirSync,
+  open,
   openSync,
   readdirSync,
   readSync,
@@ -22,6 +26,7 @@ import {
   rmSync,
   statSync,
   unlinkSync,
+  writev,
   writevSync,
 } from "node:fs";
 import { ioError } from "../mvcc/index.ts";
@@ -37,8 +42,17 @@ export interface OpenFile {
   truncate(size: number): void;
   /** Calls fdatasync. The file's contents and size are durable when it returns. */
   sync(): void;
-  /** Calls fdatasync in the background, then calls `done` once, with the error if any. */
-  syncLater(done: (error: unknown) => void): void;
+  close(): void;
+}
+
+/** A file whose writes are asynchronous, and durable when they complete. */
+export interface DurableFile {
+  /**
+   * Writes the chunks consecutively from `offset`. Only one write may be in flight.
+   * @param done called once, after this method has returned, with a StorageError if it failed
+   */
+  write(chunks: readonly Uint8Array[], offset: number, done: (error: unknown) => void): void;
+  /** Closes the file, after the write that is in flight. */
   close(): void;
 }
 
@@ -47,6 +61,8 @@ export interface Files {
   /** Creates a file (0600). Its name is durable only after `syncDirectory` on its directory. */
   create(path: string): OpenFile;
   open(path: string): OpenFile;
+  /** Opens an existing file without blocking. If that fails, its first write does. */
+  openDurable(path: string): DurableFile;
   exists(path: string): boolean;
   /** Returns the names in a directory, sorted. */
   list(directory: string): readonly string[];
@@ -114,14 +130,58 @@ class RealFile implements OpenFile {
     attempt(`fdatasync ${this.path}`, () => fdatasyncSync(this.#descriptor));
   }
 
-  syncLater(done: (error: unknown) => void): void {
-    fdatasync(this.#descriptor, (cause) => {
-      done(cause === null ? undefined : ioError(`fdatasync ${this.path}`, cause));
+  close(): void {
+    attempt(`close ${this.path}`, () => closeSync(this.#descriptor));
+  }
+}
+
+/** With O_DSYNC, one system call writes and syncs. On macOS it leaves data in the drive's cache. */
+const HAS_SYNCED_WRITES = process.platform === "linux";
+
+class RealDurableFile implements DurableFile {
+  readonly #path: string;
+  #descriptor: number | null = null;
+  #isWriting = false;
+  #isClosed = false;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  write(chunks: readonly Uint8Array[], offset: number, done: (error: unknown) => void): void {
+    this.#isWriting = true;
+    this.#write(chunks, offset, (cause) => {
+      this.#isWriting = false;
+      if (this.#isClosed) this.close();
+      done(cause === null ? undefined : ioError(`write at ${offset} of ${this.#path}`, cause));
+    });
+  }
+
+  #write(chunks: readonly Uint8Array[], offset: number, done: (cause: Error | null) => void): void {
+    const descriptor = this.#descriptor;
+    if (descriptor === null) {
+      open(this.#path, constants.O_WRONLY | constants.O_DSYNC, (cause, opened) => {
+        if (cause !== null) return done(cause);
+        this.#descriptor = opened;
+        this.#write(chunks, offset, done);
+      });
+      return;
+    }
+    writev(descriptor, chunks, offset, (cause, count) => {
+      if (cause !== null) return done(cause);
+      const rest = dropBytes(chunks, count);
+      if (rest.length > 0) this.#write(rest, offset + count, done);
+      else if (HAS_SYNCED_WRITES) done(null);
+      else fdatasync(descriptor, done);
     });
   }
 
   close(): void {
-    attempt(`close ${this.path}`, () => closeSync(this.#descriptor));
+    this.#isClosed = true;
+    if (this.#isWriting || this.#descriptor === null) return;
+    // Every write is durable already, so an error here loses nothing.
+    close(this.#descriptor, () => undefined);
+    this.#descriptor = null;
   }
 }
 
@@ -152,6 +212,7 @@ export const realFiles: Files = {
       path,
       attempt(`open ${path}`, () => openSync(path, "r+")),
     ),
+  openDurable: (path) => new RealDurableFile(path),
   exists: (path) => existsSync(path),
   list: (directory) => attempt(`list ${directory}`, () => readdirSync(directory).sort()),
   makeDirectory: (directory) =>
@@ -191,6 +252,7 @@ export const readOnlyFiles: Files = {
     attempt(`stat ${path}`, () => statSync(path, { throwIfNoEntry: false })) !== undefined,
   list: realFiles.list,
   create: rejectChange,
+  openDurable: rejectChange,
   makeDirectory: rejectChange,
   rename: rejectChange,
   unlink: rejectChange,

@@ -9,6 +9,7 @@
 
 import {
   type Engine,
+  IdempotencyFilter,
   type SnapshotExport,
   STATE_MACHINE_DEFAULTS,
   StateMachine,
@@ -66,6 +67,8 @@ export interface LogAndStateOptions {
 export class LogAndState {
   readonly log: SegmentedLog;
   readonly snapshots: OpenSnapshots;
+  /** The stored idempotency IDs, which the main thread reads. */
+  readonly filter: IdempotencyFilter;
   readonly #setup: LogAndStateOptions;
   readonly #member: string;
   readonly #record: MemberRecord;
@@ -86,7 +89,8 @@ export class LogAndState {
     this.#corruption = new CorruptionRecord(setup.files, this.#member);
     this.#current = current;
     this.#engine = engine;
-    this.#state = openState(engine, setup.options);
+    this.filter = new IdempotencyFilter(new SharedArrayBuffer(setup.options.overlay.filterBytes));
+    this.#state = this.#openState(engine);
     this.log = SegmentedLog.open(setup.files, logDirectory(this.#member), {
       ...setup.options,
       clusterId: this.#record.identity.clusterId,
@@ -122,11 +126,6 @@ export class LogAndState {
   /** The current state machine. Each snapshot install replaces it. */
   get state(): StateMachine {
     return this.#state;
-  }
-
-  /** Whether some entries are durable but not yet applied. */
-  get hasUnapplied(): boolean {
-    return this.log.lastIndex > this.#state.summary.appliedIndex;
   }
 
   get logShare(): number {
@@ -248,7 +247,7 @@ export class LogAndState {
     this.snapshots.replaced(this.#engine, this.#current.state);
     this.#current = current;
     this.#engine = installation.engine;
-    this.#state = openState(installation.engine, this.#setup.options);
+    this.#state = this.#openState(installation.engine);
     this.#state.countUsage(this.#countedPrefixes);
     this.#state.retainHistory(this.#keepHistoryFrom);
     this.#installation = null;
@@ -306,6 +305,12 @@ export class LogAndState {
     });
   }
 
+  #openState(engine: Engine): StateMachine {
+    const { filter } = this;
+    filter.clear();
+    return StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, ...this.#setup.options, filter });
+  }
+
   #found(): Parameters<typeof toRestore>[0] {
     return {
       member: this.#member,
@@ -315,8 +320,4 @@ export class LogAndState {
       state: this.#state,
     };
   }
-}
-
-function openState(engine: Engine, options: StorageOptions): StateMachine {
-  return StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, ...options });
 }

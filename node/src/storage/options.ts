@@ -5,6 +5,20 @@ import {
   type HistorySegmentLimits,
 } from "../mvcc/index.ts";
 
+/** Which entries the main thread applies to its overlay, and when the engine gets them. */
+export interface OverlayLimits {
+  /** Memory for changes that the engine lacks. Beyond it, applying waits for the writer thread. */
+  readonly bytesMax: number;
+  /** Maximum entries of one apply. The writer thread applies a longer batch more cheaply. */
+  readonly entriesMax: number;
+  /** Maximum number of keys and leases that the entries of one apply name. */
+  readonly keysMax: number;
+  /** Time from a change until the writer thread is asked to write it, in ms. */
+  readonly flushMs: number;
+  /** Size of the filter that recognizes idempotency keys as new. */
+  readonly filterBytes: number;
+}
+
 export interface StorageOptions extends HistorySegmentLimits {
   /** Size at which a new log segment starts. */
   readonly segmentBytes: number;
@@ -32,6 +46,7 @@ export interface StorageOptions extends HistorySegmentLimits {
   readonly writeBackBytes: number;
   /** Size of the cache of recently written records. */
   readonly recordCacheBytes: number;
+  readonly overlay: OverlayLimits;
   /** A fixed hash secret, for repeatable simulations. By default, each process picks its own. */
   readonly hashSecret?: HashSecret;
 }
@@ -52,5 +67,12 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   tailBytesMax: 32 * MIB,
   writeBackBytes: 4 * MIB,
   recordCacheBytes: 40 * MIB,
+  overlay: {
+    bytesMax: 16 * MIB,
+    entriesMax: 32,
+    keysMax: 64,
+    flushMs: 100,
+    filterBytes: 4 * MIB,
+  },
   ...HISTORY_SEGMENT_DEFAULTS,
 };

@@ -198,6 +198,7 @@ function makeReplica(status: () => ReplicaStatus): ReplicaService {
     stalenessMs: () => 250,
     admin: unused,
     status,
+    position: status,
     storageStats: () => ({ logBytes: 5000, stateBytes: 9000 }),
   };
 }

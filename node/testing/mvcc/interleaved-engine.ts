@@ -30,6 +30,10 @@ export class InterleavedEngine implements Engine {
     return this.#engine.getMany(keys);
   }
 
+  getCached(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | null {
+    return this.getMany(keys);
+  }
+
   iterate(range: EngineRange): EngineIterator {
     this.#before();
     const rows = this.#engine.iterate(range);

@@ -41,6 +41,7 @@ function toBytes(text: string): Buffer {
 }
 
 export class MemoryEngine implements Engine {
+  #cachedReads = 0;
   readonly path: string;
   #tree: Tree;
   #durable: Tree;
@@ -108,6 +109,12 @@ export class MemoryEngine implements Engine {
       this.#assertSound(text);
       return this.#tree.get(text);
     });
+  }
+
+  /** Misses its cache at every 16th call, as a large database sometimes does. */
+  getCached(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | null {
+    this.#cachedReads += 1;
+    return this.#cachedReads % 16 === 0 ? null : this.getMany(keys);
   }
 
   iterate(range: EngineRange): EngineIterator {

@@ -286,6 +286,7 @@ export class Follower {
 
   #runtime(): Runtime {
     return {
+      soon: (task) => this.#deferred.push(task),
       defer: (task) => this.#deferred.push(task),
       every: (_, task) => {
         this.#tick = task;

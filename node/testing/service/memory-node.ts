@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { type Command, type CommandResult, encodeCommand } from "../../src/kv/index.ts";
-import { EngineReader, StateMachine, USAGE_STATS } from "../../src/mvcc/index.ts";
+import { EngineReader, Overlay, StateMachine, USAGE_STATS } from "../../src/mvcc/index.ts";
 import {
   type ClusterId,
   type Configuration,
@@ -63,6 +63,9 @@ export class MemoryReplica implements ReplicaService {
   gate: Promise<void> = Promise.resolve();
   /** The number of proposals that the test is currently delaying with the `gate` promise. */
   waiting = 0;
+  /** Whether watches are notified of small writes from an overlay, as on a real node. */
+  usesOverlay = true;
+  readonly #overlay: Overlay;
   readonly #applied: AppliedListeners;
   #configuration: Configuration;
 
@@ -70,6 +73,13 @@ export class MemoryReplica implements ReplicaService {
     this.#applied = applied;
     this.store = StateMachine.open(engine);
     this.reader = new EngineReader(engine);
+    this.#overlay = new Overlay(this.store.summary, {
+      getCached: (keys) => engine.getCached(keys),
+      filter: { mayHave: () => true },
+      origin: ORIGIN,
+      keysMax: 64,
+      cacheBytes: 0,
+    });
     this.#configuration = { members: [member] };
     // Unlike a real cluster's, this store starts at revision 0, so that write N has revision N.
     this.#append("noop", new Uint8Array(0));
@@ -137,6 +147,10 @@ export class MemoryReplica implements ReplicaService {
     return this.store.summary.appliedIndex;
   }
 
+  position(): ReplicaStatus {
+    return this.status();
+  }
+
   status(): ReplicaStatus {
     return {
       raft: this.#raftStatus(),
@@ -174,10 +188,13 @@ export class MemoryReplica implements ReplicaService {
   #append(type: EntryType, data: Uint8Array): ReturnType<StateMachine["apply"]> {
     const index = toLogIndex(this.store.summary.appliedIndex + 1);
     const entry: Entry = { index, term, type, data };
+    this.#overlay.markWritten(this.#overlay.summary);
+    this.#overlay.reset(this.store.summary);
+    const changes = this.usesOverlay ? this.#overlay.apply([entry])?.changes : undefined;
     const applied = this.store.apply([entry], ORIGIN);
     // Compacted history is deleted at once, unless a test calls `store.retainHistory`.
     while (this.store.isCompactionPending) this.store.removeCompacted();
-    for (const listener of this.#applied) listener(applied.summary.revision);
+    for (const listener of this.#applied) listener(applied.summary.revision, changes);
     return applied;
   }
 

@@ -42,6 +42,7 @@ export const SIMULATED_STORAGE: StorageOptions = {
   tailBytesMax: 64 * 1024,
   writeBackBytes: 8 * 1024,
   recordCacheBytes: 64 * 1024,
+  overlay: { bytesMax: 512 * 1024, entriesMax: 8, keysMax: 16, flushMs: 20, filterBytes: 1024 },
   hashSecret: [1, 2],
   historySegmentRevisions: 16,
   historySegmentBytes: 4 * 1024,

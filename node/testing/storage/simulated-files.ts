@@ -2,8 +2,9 @@
  * An in-memory file system with fault injection. A crash loses some or all of what wasn't synced,
  * including names. Writes and syncs fail on demand, and bits flip. A seed reproduces a run.
  */
+
 import { ioError } from "../../src/mvcc/errors.ts";
-import type { Files, OpenFile } from "../../src/storage/files.ts";
+import type { DurableFile, Files, OpenFile } from "../../src/storage/files.ts";
 import { SECTOR_BYTES, SimulatedInode } from "./simulated-file.ts";
 
 /** Thrown by the operation at which the power fails. The disk is unusable until `crash()`. */
@@ -64,7 +65,7 @@ export class SimulatedFiles implements Files {
   #capacityBytes = Number.POSITIVE_INFINITY;
   #writtenBytes = 0;
   #misdirectBy = 0;
-  #deferSync: (perform: () => void) => void = (perform) => perform();
+  #deferSync: (perform: () => void, bytes: number) => void = (perform) => perform();
 
   /** Creates an empty file system. @param random a seeded generator of numbers in [0, 1) */
   constructor(random: () => number) {
@@ -105,8 +106,8 @@ export class SimulatedFiles implements Files {
     this.#misdirectBy = byBytes;
   }
 
-  /** Delays `syncLater`: `defer` receives each sync, and runs it later or never. */
-  deferSyncs(defer: (perform: () => void) => void): void {
+  /** Delays the sync of each durable write: `defer` receives it, and runs it later or never. */
+  deferSyncs(defer: (perform: () => void, bytes: number) => void): void {
     this.#deferSync = defer;
   }
 
@@ -143,6 +144,19 @@ export class SimulatedFiles implements Files {
 
   open(path: string): OpenFile {
     return this.#handle(path, this.#file(path));
+  }
+
+  /** Each write reaches the page cache at once, and the disk when its deferred sync runs. */
+  openDurable(path: string): DurableFile {
+    const file = this.open(path);
+    return {
+      write: (chunks, offset, done) => {
+        const error = errorOf(() => file.write(chunks, offset));
+        if (error instanceof SimulatedCrash) done(error);
+        else this.#deferSync(() => done(error ?? errorOf(file.sync)), chunks[0]?.length ?? 0);
+      },
+      close: () => undefined,
+    };
   }
 
   exists(path: string): boolean {
@@ -224,7 +238,6 @@ export class SimulatedFiles implements Files {
         this.#change(() => target.truncate(size));
       },
       sync,
-      syncLater: (done) => this.#deferSync(() => done(errorOf(sync))),
       close: () => {
         isOpen = false;
       },

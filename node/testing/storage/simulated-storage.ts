@@ -4,9 +4,11 @@
  */
 
 import { EngineReader, READER_DEFAULTS, type ReaderOptions } from "../../src/mvcc/index.ts";
-import type { Recovered, Runtime, Storage } from "../../src/replica/index.ts";
+import type { Recovered, Runtime, Storage, UsageMeter } from "../../src/replica/index.ts";
+import type { DurableFile } from "../../src/storage/files.ts";
 import { LogAndState } from "../../src/storage/log-and-state.ts";
 import type { StorageOptions } from "../../src/storage/options.ts";
+import { WriteBehind } from "../../src/storage/write-behind.ts";
 import { type StorageListeners, WriterClient } from "../../src/storage/writer/client.ts";
 import type { WriterResponse } from "../../src/storage/writer/messages.ts";
 import { Writer } from "../../src/storage/writer/writer.ts";
@@ -22,8 +24,8 @@ export interface ThreadTime {
   readonly hopUs: number;
   /** Returns the disk time needed for the batch that produced these responses. */
   workUs(responses: readonly WriterResponse[]): number;
-  /** Returns the duration of a sync that runs concurrently with other work. */
-  syncUs(): number;
+  /** Returns the duration of a durable write to the log. */
+  syncUs(bytes: number): number;
 }
 
 /** Returns a writer thread timing in which every batch takes the same time. */
@@ -54,6 +56,7 @@ export interface SimulatedStorageSetup extends StorageListeners {
 
 export interface SimulatedStorage {
   readonly storage: Storage;
+  readonly meter: UsageMeter;
   readonly recovered: Recovered;
   /** Stops the storage, so that no task or callback runs. The caller may then crash the disk. */
   kill(): void;
@@ -65,29 +68,40 @@ export interface SimulatedStorage {
  */
 export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedStorage {
   const { disk, options = SIMULATED_STORAGE } = setup;
-  // While the storage opens, run disk syncs at once, because the simulated thread isn't running.
-  disk.files.deferSyncs((perform) => perform());
   const data = openData(setup, options);
   const readerOptions = setup.readerOptions?.();
   const thread = new SimulatedThread(setup.time);
   const { hopUs } = setup.time;
-  disk.files.deferSyncs((perform) => thread.sync(perform));
+  disk.files.deferSyncs((perform, bytes) => thread.sync(perform, bytes));
   const defer = (): Promise<void> => new Promise((resolve) => thread.later(hopUs, resolve));
   const openReader = (): EngineReader =>
     new EngineReader(data.engine, { ...READER_DEFAULTS, ...readerOptions, defer });
-  const writer = new Writer(data, options, {
+  const isPowerLoss = (error: unknown): boolean => {
+    // Detect a simulated crash by name, as its class may come from another release's code.
+    if (!(error instanceof Error) || error.name !== "SimulatedCrash") return false;
+    thread.end();
+    setup.onPowerLoss(error);
+    return true;
+  };
+  const openDurable = (path: string): DurableFile => {
+    const file = disk.files.openDurable(path);
+    return {
+      ...file,
+      write: (chunks, offset, done) =>
+        file.write(chunks, offset, (error) => isPowerLoss(error) || done(error)),
+    };
+  };
+  const writer = new Writer(data, {
     respond: (response) => thread.respond(response),
     access: (engine) => ({ path: engine.path, handle: null }),
     monotonicMs: () => setup.time.monotonicMs(),
     defer: (task) => thread.defer(task),
-    onError: (error) => {
-      // Detect a simulated crash by name, as its class may come from another release's code.
-      if (!(error instanceof Error) || error.name !== "SimulatedCrash") return;
-      thread.end();
-      setup.onPowerLoss(error);
-    },
+    onError: isPowerLoss,
   });
   const client = new WriterClient({
+    files: { openDurable },
+    limits: options,
+    monotonicMs: () => setup.time.monotonicMs(),
     send: (requests) => {
       writer.enqueue(requests);
       thread.wake();
@@ -107,7 +121,22 @@ export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedSto
     thread.end();
     client.stop();
   };
-  return { storage: client, recovered: data.recovered(), kill };
+  const recovered = data.recovered();
+  const storage = new WriteBehind(client, {
+    summary: recovered.summary,
+    filter: data.filter,
+    origin: setup.origin,
+    limits: options.overlay,
+    schedule: (task) => thread.later(0, task),
+    after: (ms, task) => {
+      let isCanceled = false;
+      thread.later(ms * 1000, () => isCanceled || task());
+      return () => {
+        isCanceled = true;
+      };
+    },
+  });
+  return { storage, meter: storage, recovered, kill };
 }
 
 function openData(setup: SimulatedStorageSetup, options: StorageOptions): LogAndState {
@@ -160,12 +189,9 @@ class SimulatedThread {
     });
   }
 
-  /** Schedules a disk sync that runs concurrently with other work. */
-  sync(perform: () => void): void {
-    this.later(this.#time.syncUs(), () => {
-      perform();
-      this.#deliver(0);
-    });
+  /** Schedules the end of a write to the log, which runs beside the writer thread. */
+  sync(perform: () => void, bytes: number): void {
+    this.later(this.#time.syncUs(bytes), perform);
   }
 
   wake(): void {

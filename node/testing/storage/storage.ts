@@ -18,7 +18,12 @@ import type { Applied, SnapshotSink, Storage } from "../../src/replica/index.ts"
 import type { BootstrapRequest } from "../../src/storage/data-dir/bootstrap.ts";
 import { MemoryEngine } from "../mvcc/memory-engine.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
-import { openSimulatedStorage, type SimulatedStorage, steadyTime } from "./simulated-storage.ts";
+import {
+  openSimulatedStorage,
+  type SimulatedStorage,
+  steadyTime,
+  type ThreadTime,
+} from "./simulated-storage.ts";
 
 export const ORIGIN = 77;
 export const REQUEST: BootstrapRequest = {
@@ -102,18 +107,22 @@ export class ManualRuntime {
     };
   }
 
-  /** Runs all due tasks, including those that they schedule, until none is left. */
+  /** Runs all tasks, including those that they schedule, until none is left. */
   run(): void {
-    for (;;) {
-      const next = this.#tasks.reduce<{ at: number; task: () => void } | undefined>(
-        (first, task) => (first === undefined || task.at < first.at ? task : first),
-        undefined,
-      );
-      if (next === undefined) return;
-      this.#tasks = this.#tasks.filter((other) => other !== next);
-      this.#now = Math.max(this.#now, next.at);
-      next.task();
-    }
+    while (this.step());
+  }
+
+  /** Advances the time to the next task, and runs it. Returns false if there is none. */
+  step(): boolean {
+    const next = this.#tasks.reduce<{ at: number; task: () => void } | undefined>(
+      (first, task) => (first === undefined || task.at < first.at ? task : first),
+      undefined,
+    );
+    if (next === undefined) return false;
+    this.#tasks = this.#tasks.filter((other) => other !== next);
+    this.#now = Math.max(this.#now, next.at);
+    next.task();
+    return true;
   }
 }
 
@@ -130,14 +139,15 @@ export function newDisk(seed: number): SimulatedDisk {
   return disk;
 }
 
-export function openOn(disk: SimulatedDisk): TestStorage {
+/** Opens the storage. Each write takes 1 ms, unless `time` says otherwise. */
+export function openOn(disk: SimulatedDisk, time: Partial<ThreadTime> = {}): TestStorage {
   const runtime = new ManualRuntime();
   const notices: string[] = [];
   let down = false;
   const opened = openSimulatedStorage({
     disk,
     origin: ORIGIN,
-    time: steadyTime(runtime, 1000),
+    time: { ...steadyTime(runtime, 1000), ...time },
     onPowerLoss: () => {
       down = true;
     },

@@ -239,26 +239,44 @@ const SPARE_BYTES_MAX = 2 * 1024 * 1024;
 
 type Values<F> = { readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never };
 
+/**
+ * Generates the function that reads a message's fields up to the offset `end`. One function for all
+ * messages would see too many kinds of objects for V8 to optimize it. Only field names and tags
+ * from the schema go into its source.
+ */
+function compileReader(
+  fields: readonly (readonly [string, Field<unknown>])[],
+): (reader: BinaryReader, end: number) => object {
+  const reads = fields.flatMap(([, field], at) =>
+    Array.from(field.reads, ([tag, read]) => ({ at, tag, read })),
+  );
+  const source = `
+    ${fields.map((_, at) => `const absent${at} = fields[${at}][1].absent;`).join("")}
+    ${reads.map(({ tag }, at) => `const read${tag} = reads[${at}].read;`).join("")}
+    return (reader, end) => {
+      ${fields.map((_, at) => `let value${at} = absent${at};`).join("")}
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag) {
+          ${reads.map(({ at, tag }) => `case ${tag}: value${at} = read${tag}(reader, value${at}); break;`).join("")}
+          default: reader.skip(tag % 8);
+        }
+      }
+      return { ${fields.map(([name], at) => `${JSON.stringify(name)}: value${at}`).join(", ")} };
+    };`;
+  return new Function("fields", "reads", source)(fields, reads);
+}
+
 /** Defines a message by its fields, and returns its codec. */
 export function message<F extends Fields>(definition: F): Message<Values<F>> {
   const fields = Object.entries(definition as Readonly<Record<string, Field<unknown>>>);
-  const absent = Object.fromEntries(fields.map(([name, field]) => [name, field.absent]));
-  const reads: { readonly name: string; readonly read: Read<unknown> }[] = [];
-  for (const [name, field] of fields) {
-    for (const [tag, read] of field.reads) reads[tag] = { name, read };
-  }
+  const readFields = compileReader(fields);
   const read = (reader: BinaryReader, length: number): Values<F> => {
     if (depth === DEPTH_MAX) throw new RangeError(`messages are more than ${DEPTH_MAX} deep`);
     depth += 1;
     countPart();
     const end = reader.pos + length;
-    const values = { ...absent };
-    while (reader.pos < end) {
-      const tag = reader.uint32();
-      const known = reads[tag];
-      if (known === undefined) reader.skip(tag % 8);
-      else values[known.name] = known.read(reader, values[known.name]);
-    }
+    const values = readFields(reader, end);
     if (reader.pos > end) throw new RangeError("a field is longer than its message");
     depth -= 1;
     return values as Values<F>;

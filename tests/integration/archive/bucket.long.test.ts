@@ -67,35 +67,38 @@ scenario(
   },
 );
 
-scenario("an unresponsive or unreachable backup bucket doesn't block writes or fill the node's disk", async (archive) => {
-  archive.url = server.url("outage");
-  const log = { ...SHORT_LOG, bytesMax: 4 * MIB, segmentBytes: MIB };
-  const site = await archive.start({ settings: { log } });
-  const before = await site.save("key", "before");
-  const standby = archive.follow((await archive.blank()).node);
-  await standby.reaches(before);
-  for (const [fault, problem] of [
-    ["down", /log ECONNRESET/],
-    ["silent", /log ETIMEDOUT/],
-  ] as const) {
-    proxy.fault = fault;
-    for (let count = 0; count < 50; count += 1) await site.client.put("key", "x".repeat(MIB / 4));
-    await eventually(
-      "the log is within its limit",
-      async () => (await metric(site.node, "kvcluster_log_size_bytes")) < 8 * MIB,
+scenario(
+  "an unresponsive or unreachable backup bucket doesn't block writes or fill the node's disk",
+  async (archive) => {
+    archive.url = server.url("outage");
+    const log = { ...SHORT_LOG, bytesMax: 4 * MIB, segmentBytes: MIB };
+    const site = await archive.start({ settings: { log } });
+    const before = await site.save("key", "before");
+    const standby = archive.follow((await archive.blank()).node);
+    await standby.reaches(before);
+    for (const [fault, problem] of [
+      ["down", /log ECONNRESET/],
+      ["silent", /log ETIMEDOUT/],
+    ] as const) {
+      proxy.fault = fault;
+      for (let count = 0; count < 50; count += 1) await site.client.put("key", "x".repeat(MIB / 4));
+      await eventually(
+        "the log is within its limit",
+        async () => (await metric(site.node, "kvcluster_log_size_bytes")) < 8 * MIB,
+      );
+      await reports(site, problem);
+      await eventually("the standby isn't ready", () => !existsSync(standby.statusFile));
+    }
+    proxy.fault = null;
+    await standby.reaches(await site.save("key", "after"));
+    await site.until(
+      "it has recovered",
+      ({ problems, periods }) => problems.length === 0 && periods.length > 1,
     );
-    await reports(site, problem);
-    await eventually("the standby isn't ready", () => !existsSync(standby.statusFile));
-  }
-  proxy.fault = null;
-  await standby.reaches(await site.save("key", "after"));
-  await site.until(
-    "it has recovered",
-    ({ problems, periods }) => problems.length === 0 && periods.length > 1,
-  );
-  assert.deepEqual(await archive.dump(before), { key: "before" });
-  assert.deepEqual(await archive.dump(), { key: "after" });
-});
+    assert.deepEqual(await archive.dump(before), { key: "before" });
+    assert.deepEqual(await archive.dump(), { key: "after" });
+  },
+);
 
 scenario(
   "turning off a failing continuous backup lets the node trim the Raft log entries that it kept for upload",

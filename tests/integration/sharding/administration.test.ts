@@ -61,19 +61,22 @@ scenario("any node serves a cluster request for the shard that the request names
   await assert.rejects(store.via(0).cluster({ shard: 2 }), { code: "SHARDING_INVALID" });
 });
 
-scenario("kv status, kv members, kv top and kv check name the shard that their output describes", async () => {
-  const both = /shard 0, cluster \w+, leader node-1,.*shard 1, cluster \w+, leader s1-node-1,/s;
-  assert.match(await output("status"), both);
-  assert.match(await output("members"), both);
-  assert.match(await output("top --count 1 --shard 1"), /^shard +1\nleader +s1-node-1/);
-  for (let round = 0; round < 8; round += 1) {
-    const [{ cluster, node }] = JSON.parse(await output("status --json"));
-    assert.deepEqual([node.shard, node.clusterId], [cluster.shard, cluster.clusterId]);
-  }
-  const { out } = await kv("check");
-  assert.match(out, /^Checked shards: 0, 1$/m);
-  assert.doesNotMatch(out, /unknown:|unreachable|unavailable/);
-});
+scenario(
+  "kv status, kv members, kv top and kv check name the shard that their output describes",
+  async () => {
+    const both = /shard 0, cluster \w+, leader node-1,.*shard 1, cluster \w+, leader s1-node-1,/s;
+    assert.match(await output("status"), both);
+    assert.match(await output("members"), both);
+    assert.match(await output("top --count 1 --shard 1"), /^shard +1\nleader +s1-node-1/);
+    for (let round = 0; round < 8; round += 1) {
+      const [{ cluster, node }] = JSON.parse(await output("status --json"));
+      assert.deepEqual([node.shard, node.clusterId], [cluster.shard, cluster.clusterId]);
+    }
+    const { out } = await kv("check");
+    assert.match(out, /^Checked shards: 0, 1$/m);
+    assert.doesNotMatch(out, /unknown:|unreachable|unavailable/);
+  },
+);
 
 scenario("an admin change that doesn't name its shard is rejected", async () => {
   for (const line of ["members remove 1", "members demote 1", "leader transfer"]) {

@@ -115,23 +115,26 @@ scenario(
   },
 );
 
-scenario("after shard 0 is recovered from a surviving disk, the store has the leases that were on that disk", async () => {
-  const known = await store.via(1).lease({ ttlMs: 3_600_000 });
-  await leaveSurvivor(store, 0);
-  const missed = await store.via(1).lease({ ttlMs: 3_600_000 });
-  await store.via(0).put("2/known", "", { lease: known.id });
-  await store.via(0).put("2/missed", "", { lease: missed.id });
-  await store.move("0/", 1);
-  await put("0/key", "moved");
-  await salvage(store, 0);
-  assert.equal((await store.via(0).admin.shards()).confirmed, false);
-  await store.via(0).cluster({ linearizable: true });
-  await whileWriting(2, () => recover(store));
-  await eventually("the lost lease ends", async () => !(await store.via(2).get("2/missed")));
-  assert.ok("2/known" in (await contentsOf(store)));
-  await known.revoke();
-  await store.move("0/", 0);
-});
+scenario(
+  "after shard 0 is recovered from a surviving disk, the store has the leases that were on that disk",
+  async () => {
+    const known = await store.via(1).lease({ ttlMs: 3_600_000 });
+    await leaveSurvivor(store, 0);
+    const missed = await store.via(1).lease({ ttlMs: 3_600_000 });
+    await store.via(0).put("2/known", "", { lease: known.id });
+    await store.via(0).put("2/missed", "", { lease: missed.id });
+    await store.move("0/", 1);
+    await put("0/key", "moved");
+    await salvage(store, 0);
+    assert.equal((await store.via(0).admin.shards()).confirmed, false);
+    await store.via(0).cluster({ linearizable: true });
+    await whileWriting(2, () => recover(store));
+    await eventually("the lost lease ends", async () => !(await store.via(2).get("2/missed")));
+    assert.ok("2/known" in (await contentsOf(store)));
+    await known.revoke();
+    await store.move("0/", 0);
+  },
+);
 
 scenario(
   "two lost shards are recovered at once, by concurrent recovery requests to different nodes",
@@ -177,27 +180,33 @@ scenario(
   },
 );
 
-scenario("shard recovery rejects a request to replace a shard that still has a leader", async () => {
-  const old = nodeOf(store, 1);
-  await leaveSurvivor(store, 1);
-  const next = await store.shard(1).addProcess();
-  renameSync(`${old.dataDir}-survivor`, `${next.dataDir}-survivor`);
-  store.shard(1).nodes.reverse();
-  await salvage(store, 1);
-  await assert.rejects(recover(store), /shard 1 still has a leader/);
-  await old.kill();
-  await eventually("it's recovered", () => recover(store));
-  await put("1/key", "replaced");
-  old.start();
-  const former = store.shard(1).at(old);
-  await eventually("it's detached", async () => (await former.readiness()).detached === true);
-  assert.equal((await former.get("1/key"))?.text(), "replaced");
-});
+scenario(
+  "shard recovery rejects a request to replace a shard that still has a leader",
+  async () => {
+    const old = nodeOf(store, 1);
+    await leaveSurvivor(store, 1);
+    const next = await store.shard(1).addProcess();
+    renameSync(`${old.dataDir}-survivor`, `${next.dataDir}-survivor`);
+    store.shard(1).nodes.reverse();
+    await salvage(store, 1);
+    await assert.rejects(recover(store), /shard 1 still has a leader/);
+    await old.kill();
+    await eventually("it's recovered", () => recover(store));
+    await put("1/key", "replaced");
+    old.start();
+    const former = store.shard(1).at(old);
+    await eventually("it's detached", async () => (await former.readiness()).detached === true);
+    assert.equal((await former.get("1/key"))?.text(), "replaced");
+  },
+);
 
-scenario("after shard recoveries, the store survives a restart, and its backup contains each key exactly once", async () => {
-  for (const node of store.nodes) await node.kill();
-  for (const node of store.nodes) node.start();
-  await contentsOf(store);
-  const { keys } = await scanBackup((await store.via(1).snapshot()).body, () => undefined);
-  assert.equal(keys, Object.keys(expected).length);
-});
+scenario(
+  "after shard recoveries, the store survives a restart, and its backup contains each key exactly once",
+  async () => {
+    for (const node of store.nodes) await node.kill();
+    for (const node of store.nodes) node.start();
+    await contentsOf(store);
+    const { keys } = await scanBackup((await store.via(1).snapshot()).body, () => undefined);
+    assert.equal(keys, Object.keys(expected).length);
+  },
+);

@@ -113,12 +113,16 @@ for (const [number, name] of ["store", "store-s1"].entries()) {
   });
 }
 
-test("a sharded store keeps its data when it's scaled to zero replicas and back", options, async () => {
-  await store.change({ replicas: 0 });
-  assert.deepEqual(await store.pods(), []);
-  await store.change({ replicas: 3 });
-  await store.assertNothingLost();
-});
+test(
+  "a sharded store keeps its data when it's scaled to zero replicas and back",
+  options,
+  async () => {
+    await store.change({ replicas: 0 });
+    assert.deepEqual(await store.pods(), []);
+    await store.change({ replicas: 3 });
+    await store.assertNothingLost();
+  },
+);
 
 test("a backup restores all shards", options, async () => {
   await runBackupJob(stage(), store.parent);

@@ -47,7 +47,9 @@ test("a cloned store's shard 0 uploads no backups if the archive has newer data 
     await sites.require(copy, "a write", () => copy.write(PREFIXES[0]));
     await sites.require(copy, "a branch", () => copy.timelines.length === 2);
     await sites.require(copy, "a backup", () => copy.status()?.periods.length === 1);
-    assert.deepEqual(pathsOf(world, log), before);
+    // Compare only the additions, because retention may delete old segments meanwhile.
+    const added = pathsOf(world, log).filter((path) => !before.includes(path));
+    assert.deepEqual(added, []);
   }));
 
 test("a shard's leader uploads its latest shard state record again if the archive bucket has lost it", () =>

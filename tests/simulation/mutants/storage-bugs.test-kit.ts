@@ -1,8 +1,12 @@
 /** Historic bugs of disks: what a crash, a failed sync or corruption may leave behind. */
-import type { Mutant } from "./mutant.test-kit.ts";
+import { byUnit, type Mutant, THREE } from "./mutant.test-kit.ts";
 
 const LOST = ["what is durable stays", "term and vote survive"] as const;
 const LOG_TEST = "node/src/storage/log/log.test.ts";
+const byOverlayFuzz = byUnit(
+  "node/src/storage/write-behind.test.ts",
+  "results and reads match a state machine without it, with slow disks and power cuts",
+);
 
 export const storageBugs: readonly Mutant[] = [
   {
@@ -10,14 +14,11 @@ export const storageBugs: readonly Mutant[] = [
     seenIn: "etcd #14370, NATS (Jepsen 2025)",
     edits: [
       {
-        file: "storage/log/segment.ts",
-        find: "    this.#file.sync();\n  }\n",
-        replace: "  }\n",
-      },
-      {
-        file: "storage/log/segment.ts",
-        find: "    this.#file.syncLater(done);",
-        replace: "    done(undefined);",
+        file: "storage/log/appender.ts",
+        find: "    file.write(chunks, position, (error) => {\n",
+        replace:
+          "    file.write(chunks, position, () => {});\n" +
+          "    void Promise.resolve(undefined).then((error) => {\n",
       },
     ],
     caughtBy: {
@@ -32,21 +33,9 @@ export const storageBugs: readonly Mutant[] = [
     seenIn: "PostgreSQL, fsyncgate 2018",
     edits: [
       {
-        file: "storage/log/log.ts",
-        find: "      if (error === undefined) this.#publishFrame(written);\n",
-        replace:
-          "      const isPowerOff = error instanceof Error && error.name === 'SimulatedCrash';\n" +
-          "      if (!isPowerOff) {\n        this.#publishFrame(written);\n" +
-          "        return done(undefined);\n      }\n" +
-          "      if (error === undefined) this.#publishFrame(written);\n",
-      },
-      {
-        file: "storage/log/log.ts",
-        find: "      written.segment.sync();\n",
-        replace:
-          "      try {\n        written.segment.sync();\n      } catch (error) {\n" +
-          "        if (error instanceof Error && error.name === 'SimulatedCrash') throw error;\n" +
-          "      }\n",
+        file: "storage/log/appender.ts",
+        find: "      if (error !== undefined) {\n",
+        replace: "      if (error !== undefined && position < 0) {\n",
       },
     ],
     caughtBy: {
@@ -84,7 +73,7 @@ export const storageBugs: readonly Mutant[] = [
     edits: [
       {
         file: "storage/log/segment-scan.ts",
-        find: "    if (!isWhole || payloadCrc([payload], salt) !== header.payloadCrc) break;",
+        find: "    if (!isWhole || payloadCrc(payload, salt) !== header.payloadCrc) break;",
         replace: "    if (!isWhole) break;",
       },
     ],
@@ -168,6 +157,59 @@ export const storageBugs: readonly Mutant[] = [
         faultEveryUs: 200_000,
         segmentBytes: 4096,
       },
+      seedsMax: 10,
+    },
+  },
+  {
+    bug: "a frame that a killed process left unsynced counts as durable after its restart",
+    seenIn: "this repository, until December 2026",
+    edits: [{ file: "storage/log/log.ts", find: "    last?.sync();\n", replace: "" }],
+    caughtBy: byUnit(
+      LOG_TEST,
+      "entries that a killed process left in the page cache survive a power cut after the next start",
+    ),
+  },
+  {
+    bug: "the overlay is flushed before its entries are durable in the log",
+    seenIn: "the write-ahead rule (ARIES)",
+    edits: [
+      {
+        file: "storage/writer/client.ts",
+        find: 'request.type === "apply" && appender.isDurable(request.index);',
+        replace: 'request.type === "apply";',
+      },
+    ],
+    caughtBy: byUnit(
+      "node/src/storage/write-behind.test.ts",
+      "a power cut at any point between a response and its flush leaves a state that the log explains",
+    ),
+  },
+  {
+    bug: "the overlay skips the entries that were in the log before a restart",
+    seenIn: "this repository, December 2026",
+    edits: [{ file: "storage/write-behind.ts", find: "entries.length !== count || ", replace: "" }],
+    caughtBy: byOverlayFuzz,
+  },
+  {
+    bug: "a retry is applied again while only the overlay knows its first attempt",
+    seenIn: "the Raft thesis, §6.3",
+    edits: [{ file: "mvcc/overlay/overlay.ts", find: " || this.#ids.has(name)", replace: "" }],
+    caughtBy: byOverlayFuzz,
+  },
+  {
+    bug: "a list misses the writes that only the overlay has",
+    seenIn: "linearizability (Herlihy and Wing 1990)",
+    edits: [
+      {
+        file: "mvcc/overlay/overlay-reader.ts",
+        find: "    if (!isAhead) return await this.#stored.scan(request);\n",
+        replace: "    if (!isAhead || asked === null) return await this.#stored.scan(request);\n",
+      },
+    ],
+    caughtBy: {
+      suite: "simulation",
+      properties: ["linearizable reads"],
+      scenario: { ...THREE, faults: ["stall"] },
       seedsMax: 10,
     },
   },

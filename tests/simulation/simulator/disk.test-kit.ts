@@ -38,6 +38,9 @@ export interface DiskUser {
   readonly system: System;
 }
 
+/** The parts of the storage that are written independently of each other. */
+type Part = "log" | "state";
+
 /** The delay of a message between the two threads of a process, in µs. */
 const HOP_US = 15;
 
@@ -46,6 +49,7 @@ export class Disk {
   readonly #disk: SimulatedDisk;
   readonly #options: StorageOptions;
   #stalledUntilUs = 0;
+  #stalledPart: Part | null = null;
   #slowUntilUs = 0;
   #slowness = 1;
   #hasRot = false;
@@ -109,8 +113,8 @@ export class Disk {
         monotonicMs: () => nodeProcess.runtime.monotonicMs(),
         later: (delayUs, task) => void nodeProcess.later(delayUs, task),
         hopUs: HOP_US,
-        workUs: () => this.#busyUs(),
-        syncUs: () => this.#busyUs(),
+        workUs: () => this.#busyUs("state"),
+        syncUs: () => this.#busyUs("log"),
       },
       onPowerLoss: (error) => {
         // Rethrow a simulated power loss, which ends the process without a response to the request.
@@ -129,7 +133,9 @@ export class Disk {
     this.#disk.crash();
   }
 
-  stall(forUs: number): void {
+  /** Stalls the writes of one part, or of both if `part` is null. */
+  stall(forUs: number, part: Part | null = null): void {
+    this.#stalledPart = part;
     this.#stalledUntilUs = this.#setup.queue.nowUs + forUs;
   }
 
@@ -182,9 +188,10 @@ export class Disk {
     this.#slowUntilUs = 0;
   }
 
-  #busyUs(): number {
+  #busyUs(part: Part): number {
     const { queue, random, diskUs } = this.#setup;
-    const stall = Math.max(0, this.#stalledUntilUs - queue.nowUs);
+    const isSpared = (this.#stalledPart ?? part) !== part;
+    const stall = isSpared ? 0 : Math.max(0, this.#stalledUntilUs - queue.nowUs);
     const times = queue.nowUs < this.#slowUntilUs ? this.#slowness : 1;
     return stall + times * (diskUs * 0.3 + random.exponential(diskUs * 0.7));
   }

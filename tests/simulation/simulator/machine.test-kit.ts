@@ -283,7 +283,10 @@ export class Machine {
         onConfiguration: () => coverage.count("configurations seen"),
         onRemoved: () => coverage.count("removals learnt"),
         onDiverged: (divergence) => this.#diverged(divergence),
-        onApplied: () => shards?.onApplied(),
+        onApplied: (_revision, changes) => {
+          coverage.count(changes ? "applies in the overlay" : "applies in the writer thread");
+          shards?.onApplied();
+        },
         onHashesDiffer: () => undefined,
         onPendingChanges: () => coverage.count("changes that wait for members"),
       },

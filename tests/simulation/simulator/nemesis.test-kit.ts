@@ -132,7 +132,7 @@ export class Nemesis {
     const { random } = this.#options;
     switch (fault) {
       case "stall":
-        machine.disk.stall(random.exponential(1_000_000));
+        machine.disk.stall(random.exponential(1_000_000), random.pick([null, "log", "state"]));
         return true;
       case "slowDisk":
         machine.disk.slowDown(random.integer(5, 50), random.exponential(2_000_000));

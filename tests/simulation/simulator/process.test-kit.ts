@@ -153,6 +153,7 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
   #createRuntime(): Runtime {
     const { queue, random, wallMs, clockRate } = this.#options;
     return {
+      soon: (task) => void this.later(0, task),
       defer: (task) => {
         this.later(TURN_US + random.integer(0, TURN_US), task);
       },

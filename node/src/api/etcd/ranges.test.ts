@@ -1,4 +1,5 @@
 /** Ranges that don't fit in a node's memory budget. The differential test checks the semantics. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -13,9 +14,11 @@ import {
   TxnResponse,
 } from "@kvcluster/protocol/etcd";
 import { Empty, ImportRequest } from "@kvcluster/protocol/etcd-import";
+import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, deleteOf, putOf, rangeOf } from "../../../testing/api/grpc/requests.ts";
 import { until } from "../../../testing/api/http/api.ts";
+import { drawFrom } from "../../../testing/kv/random-command.ts";
 
 const BUDGET_BYTES = 4 * 1024 * 1024;
 const keys = Array.from({ length: 200 }, (_, n) => `k/${String(n).padStart(3, "0")}`);
@@ -193,4 +196,32 @@ test("a committed delete waits for memory to return the previous values, instead
     until(() => scans.callCount() > 2).then(() => responses.release(other, BUDGET_BYTES)),
   ]);
   assert.deepEqual(keysOf(prevKvs), keys.slice(0, 10));
+});
+
+test("counts stay exact while keys are created and deleted, and a later list doesn't count its range again", async (t) => {
+  await using etcd = await makeEtcd();
+  const draw = drawFrom(seededRandom(1));
+  const drawKey = (): string => `k${draw(60)}`;
+  const states = [new Set<string>()];
+  const scans = t.mock.method(etcd.node.memory.reader, "scan").mock;
+  for (let round = 0; round < 400; round += 1) {
+    const [key, keys] = [drawKey(), new Set(states.at(-1))];
+    const condition = { type: "none" } as const;
+    const change = keys.delete(key) && draw(2) === 0 ? { type: "delete" as const } : null;
+    if (change === null) keys.add(key);
+    const put = { type: "put" as const, value: new Uint8Array(0) };
+    await etcd.node.memory.propose({ ...(change ?? put), key: bytes(key), condition }, 1000);
+    const revision = Math.max(1, states.push(keys) - 1 - draw(2) * draw(5));
+    const [start, end] = [drawKey(), ["k4", "\0"][draw(2)] ?? ""];
+    const page = { limit: BigInt(1 + draw(6)), keysOnly: true, countOnly: draw(5) === 0 };
+    const request = { key: bytes(start), rangeEnd: bytes(end), revision: BigInt(revision) };
+    const { count } = await list(etcd, { ...request, ...page });
+    const expected = [...(states[revision] ?? [])].filter(
+      (one) => one >= start && (end === "\0" || one < end),
+    );
+    assert.equal(Number(count), expected.length, `round ${round}`);
+  }
+  const results = await Promise.all(scans.calls.slice(-100).map(({ result }) => result));
+  const counted = results.reduce((sum, page) => sum + (page?.type === "page" ? page.count : 0), 0);
+  assert.ok(counted < 100, `the last 100 scans counted ${counted} keys`);
 });

@@ -130,8 +130,9 @@ test("a watch can't read compacted history, even if the node still has those cha
   assert.deepEqual([below?.canceled, below?.compactRevision], [true, revision]);
 });
 
-test("a small value is read once for all of its watches", async (t) => {
+test("a small value that isn't in memory is read once for all of its watches", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  etcd.node.memory.usesOverlay = false;
   await put(etcd, "a", "old");
   const call = watch(etcd);
   const wantsPrevious = [false, true, false, true, false, true];

@@ -29,7 +29,10 @@ function lengthOf(encoded: Encoded): number {
 }
 
 /** Encodes a message as a field of another message. @param field the field's number, below 16 */
-export function embed(field: number, message: Encoded): Encoded {
+export function embed<Part extends Encoded[number]>(
+  field: number,
+  message: readonly Part[],
+): readonly (Part | Uint8Array)[] {
   const prefix = [field * 8 + LENGTH_DELIMITED];
   let rest = lengthOf(message);
   for (; rest >= 128; rest = Math.floor(rest / 128)) prefix.push(128 + (rest % 128));

@@ -173,13 +173,13 @@ export function unary<Request, Response extends object>(
 
 /**
  * Defines a method with any number of responses. `send` resolves when the client is ready for the
- * next one. It encodes a response at once, so its caller needn't keep that in memory.
+ * next one. It encodes a response at once, unless it gets bytes, so its caller needn't keep that.
  */
 export function streaming<Request, Response>(
   codecs: readonly [Message<Request>, Message<Response>],
   serve: (
     requests: AsyncIterable<Request>,
-    send: (response: Response) => Promise<void>,
+    send: (response: Response | Uint8Array) => Promise<void>,
     call: Call,
   ) => Promise<void>,
   { streams, ...declaration }: Declaration & { readonly streams: "responses" | "both" },
@@ -191,7 +191,8 @@ export function streaming<Request, Response>(
     serve: (messages, call) =>
       serve(
         decodeAll((bytes) => decode(codecs[0], bytes, declaration), messages, call),
-        (response) => sendNext(codecs[1].encode(response), call),
+        (response) =>
+          sendNext(response instanceof Uint8Array ? response : codecs[1].encode(response), call),
         call,
       ),
   };

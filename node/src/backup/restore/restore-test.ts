@@ -3,6 +3,7 @@
  * with the leader's, and decrypts every value. It records the outcome, and any damaged object, as
  * markers. The leaders report them, and replace what is damaged with a new full backup.
  */
+
 import {
   type Catalog,
   chainsOf,
@@ -13,6 +14,7 @@ import {
   type StoreCatalog,
   Timelines,
 } from "../../archive/index.ts";
+import { reusing } from "../../crypto/index.ts";
 import { checkState } from "../../mvcc/index.ts";
 import { codeOf } from "../../replica/index.ts";
 import { recreateEngine } from "../../storage/index.ts";
@@ -110,7 +112,7 @@ async function decryptAll(
   const { engine, machine, directory, full } = state.built;
   const { revision, keys: total } = machine.summary;
   const cipher = await reader.cipher.valueCipher(directory);
-  const scratch = new ArrayBuffer(64 * 1024);
+  const scratch = reusing(new ArrayBuffer(64 * 1024));
   let keys = 0;
   await checkState(engine, (key, sealed) => {
     if (!isRestored(shard.state, key)) return;

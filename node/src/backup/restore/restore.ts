@@ -3,12 +3,13 @@
  * is a restore that keeps replaying the archive until it's promoted. It builds its state in a
  * separate directory and gives the new member a copy, so it can continue after any crash.
  */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
 import { ArchiveError, directoryOf, inheritedIdOf } from "../../archive/index.ts";
 import type { Config } from "../../config/index.ts";
-import { type KeyRing, KeyUse, keyOf, ValueCipher } from "../../crypto/index.ts";
+import { type KeyRing, KeyUse, keyOf, reusing, ValueCipher } from "../../crypto/index.ts";
 import { isSameKey, type ShardMember } from "../../kv/index.ts";
 import { adoptKey, type Resealer } from "../../mvcc/index.ts";
 import {
@@ -171,7 +172,7 @@ async function buildPlanned(
 
 async function createResealer(reader: Reader, directory: string, ring: KeyRing): Promise<Resealer> {
   const [from, to] = [await reader.cipher.valueCipher(directory), new ValueCipher(ring)];
-  const [plain, result] = [new ArrayBuffer(SCRATCH_BYTES), new ArrayBuffer(SCRATCH_BYTES)];
+  const [plain, result] = [reusing(new ArrayBuffer(SCRATCH_BYTES)), new ArrayBuffer(SCRATCH_BYTES)];
   return {
     reseal: (name, sealed) => to.seal(name, from.open(name, sealed, plain), result),
     addedBytes: ring.active.length - from.stats().sealingKey.length,

@@ -105,14 +105,19 @@ export function encodeRecord(record: StoredRecord): Uint8Array {
   return bytes;
 }
 
+/** Copying a record's header here costs less than creating a DataView of the record. */
+const header = new Uint8Array(new ArrayBuffer(DETACHED_BYTES));
+const headerView = new DataView(header.buffer);
+
 /**
  * Decodes a record, or returns null for a tombstone. The value is a view of the input.
  * @throws DecodeError when the bytes are neither
  */
 export function decodeVersion(bytes: Uint8Array): StoredRecord | null {
   if (isTombstone(bytes, bytes.length)) return null;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  return readRecord({ bytes, view }, 0, bytes.length);
+  const headerBytes = Math.min(bytes.length, DETACHED_BYTES);
+  for (let at = 0; at < headerBytes; at += 1) header[at] = bytes[at] as number;
+  return readRecord({ bytes, view: headerView }, 0, bytes.length);
 }
 
 /** Whether the bytes are a tombstone. @throws DecodeError if they aren't a record either */

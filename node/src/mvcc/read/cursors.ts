@@ -20,6 +20,11 @@ export interface RowSource {
   skipTo(key: Uint8Array): boolean;
 }
 
+/** It's `subarray(1)`, without that method's slow search for a constructor. */
+function withoutTag({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
+  return new Uint8Array(buffer, byteOffset + 1, length - 1);
+}
+
 /** The batch size after a seek. It's small, because another seek often follows right away. */
 const ROWS_AFTER_SKIP = 4;
 
@@ -60,7 +65,7 @@ export class CurrentCursor implements RowSource {
       this.#at += 1;
       if (row === undefined) break;
       const record = this.#decode(row);
-      if (record.createRevision <= this.#revision) return { key: row.key.subarray(1), record };
+      if (record.createRevision <= this.#revision) return { key: withoutTag(row.key), record };
     }
     return undefined;
   }

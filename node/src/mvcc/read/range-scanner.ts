@@ -23,7 +23,7 @@ import { historySegmentsAfter } from "../history/segments.ts";
 import { CurrentCursor, MergedRows, type RowSource, type Step } from "./cursors.ts";
 import { readPage } from "./page-builder.ts";
 import { findRecentDeletes, growthOf, RecentDeletes, readRecentChanges } from "./recent-deletes.ts";
-import { attachValues, countWithin, type StoredRow } from "./records.ts";
+import { attachValues, type StoredRow } from "./records.ts";
 import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./state-views.ts";
 
 /** How much a scan reads before it yields to the event loop. */
@@ -273,12 +273,16 @@ export class RangeScanner {
     while (complete.length < rows.length) {
       if (complete.length > 0) await this.#options.defer();
       this.#assertOpen();
-      const rest = rows.slice(complete.length);
-      const records = rest.map(({ record }) => record);
-      const part = rest.slice(0, countWithin(records, this.#options.bytesPerSlice));
-      for (const [at, record] of attachValues(this.#views.engine, part).entries()) {
+      const part: StoredRow[] = [];
+      for (let bytes = 0; complete.length + part.length < rows.length; ) {
+        const row = rows[complete.length + part.length] as StoredRow;
+        bytes += valueBytes(row.record);
+        if (part.length > 0 && bytes > this.#options.bytesPerSlice) break;
+        part.push(row);
+      }
+      for (const record of attachValues(this.#views.engine, part)) {
         if (record === undefined) return null;
-        complete.push({ key: part[at]?.key ?? new Uint8Array(0), record });
+        complete.push({ key: (rows[complete.length] as StoredRow).key, record });
       }
     }
     return complete;

@@ -10,6 +10,7 @@ import {
   type StoredRecord,
   valueBytes,
   valueKey,
+  withValue,
 } from "../../kv/index.ts";
 import type { Engine } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
@@ -54,20 +55,19 @@ export function attachValues(
   engine: Engine,
   rows: readonly StoredRow[],
 ): readonly (KvRecord | undefined)[] {
-  const detached = rows.filter(({ record }) => record.value === null);
-  const stored = detached.map(({ key, record }) => valueKey(key, record.modRevision));
+  const stored: Uint8Array[] = [];
+  for (const { key, record } of rows) {
+    if (record.value === null) stored.push(valueKey(key, record.modRevision));
+  }
   const values = engine.getMany(stored, READ_MS_MAX);
-  const late = detached[values.length];
-  const inTime = late === undefined ? rows : rows.slice(0, rows.indexOf(late));
+  const records: (KvRecord | undefined)[] = [];
   let next = 0;
-  return inTime.map(({ record }) => {
-    if (record.value !== null) return record;
-    const value = values[next];
-    next += 1;
-    if (value === undefined) return undefined;
-    const { modRevision, createRevision, version, lease } = record;
-    return { modRevision, createRevision, version, lease, value };
-  });
+  for (const { record } of rows) {
+    if (record.value === null && next === values.length) break;
+    const value = record.value ?? values[next++];
+    records.push(record.value === null ? value && withValue(record, value) : record);
+  }
+  return records;
 }
 
 /** Returns how many of the first records have values that fit in `bytesMax`; at least one. */

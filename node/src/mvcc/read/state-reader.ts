@@ -33,6 +33,7 @@ import {
   recordBlockKey,
   recordBlockRange,
   type StoredEvent,
+  type StoredLease,
   type StoredRecord,
   TAG_EVENT,
   TAG_LEASE,
@@ -64,12 +65,15 @@ import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 const KEY_BYTES_PER_WEIGHT = 4096;
 
 /** Maximum size of the values that one `getMany` returns. */
-const READ_BYTES_MAX = 4 * 1024 * 1024;
+export const READ_BYTES_MAX: number = 4 * 1024 * 1024;
 
 const EMPTY = new Uint8Array(0);
 
+/** Reads the state that the engine has, which may lack the overlay's changes. */
+export type StoredReader = StateReader & Pick<Engine, "getCached">;
+
 /** Implements the replica's `StateReader` port, which documents the methods. */
-export class EngineReader implements StateReader {
+export class EngineReader implements StoredReader {
   readonly #engine: Engine;
   readonly #views: Readonly<Record<HistoryWindow, StateViews>>;
   readonly #options: ReaderOptions;
@@ -93,6 +97,11 @@ export class EngineReader implements StateReader {
     const values = this.#engine.getMany(stored, READ_MS_MAX);
     const records = values.map((value, at) => this.#decode(stored[at] ?? EMPTY, value));
     return this.#completeMany(keys, records.slice(0, countWithin(records, READ_BYTES_MAX)));
+  }
+
+  getCached(keys: readonly Uint8Array[]): ReturnType<Engine["getCached"]> {
+    this.#assertOpen();
+    return this.#engine.getCached(keys);
   }
 
   getAt(key: Uint8Array, asked: Revision | null, window: HistoryWindow = "visible"): GetResult {
@@ -162,9 +171,8 @@ export class EngineReader implements StateReader {
   }
 
   #toLease({ key, value }: EngineRow): LeaseRow {
-    const { keyBytes, ...lease } = decodeRow({ path: this.#engine.path, key }, value, decodeLease);
-    const weight = Math.floor(keyBytes / KEY_BYTES_PER_WEIGHT);
-    return { id: leaseAt(key), ...lease, ...(weight > 1 && { weight }) };
+    const lease = decodeRow({ path: this.#engine.path, key }, value, decodeLease);
+    return toLeaseRow(leaseAt(key), lease);
   }
 
   leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[] {
@@ -285,6 +293,11 @@ export class EngineReader implements StateReader {
     if (this.#isClosed)
       throw new StorageError("CLOSED", `${this.#engine.path}: the reader is closed`);
   }
+}
+
+export function toLeaseRow(id: bigint, { keyBytes, ...lease }: StoredLease): LeaseRow {
+  const weight = Math.floor(keyBytes / KEY_BYTES_PER_WEIGHT);
+  return { id, ...lease, ...(weight > 1 && { weight }) };
 }
 
 function isWhole(record: StoredRecord | undefined): record is KvRecord | undefined {

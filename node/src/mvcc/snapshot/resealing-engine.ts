@@ -107,6 +107,10 @@ export class ResealingEngine implements Engine {
     return this.#engine.getMany(keys, msMax);
   }
 
+  getCached(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | null {
+    return this.#engine.getCached(keys);
+  }
+
   iterate(range: EngineRange): EngineIterator {
     return this.#engine.iterate(range);
   }

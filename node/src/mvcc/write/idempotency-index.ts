@@ -72,6 +72,12 @@ export class IdempotencyIndex {
     return this.#table.timesMs[this.#first % this.#table.capacity] ?? Number.NaN;
   }
 
+  /** The ID of the oldest record, as a view. The index must not be empty. */
+  get oldestId(): Uint8Array {
+    const start = (this.#first % this.#table.capacity) * ID_BYTES;
+    return this.#table.ids.subarray(start, start + ID_BYTES);
+  }
+
   /** Returns how many records belong to the same client as this ID. */
   sizeOfClient(id: Uint8Array): number {
     return this.#sizesByClient.get(clientAt(id, 0)) ?? 0;
@@ -108,7 +114,7 @@ export class IdempotencyIndex {
   drop(): void {
     const { capacity, ids, latest, earlier } = this.#table;
     const slot = this.#first % capacity;
-    const hash = this.#hash(ids.subarray(slot * ID_BYTES, (slot + 1) * ID_BYTES));
+    const hash = this.#hash(this.oldestId);
     // The oldest record is the last link in its hash chain, so unlink it from the end.
     let at = latest[hash] ?? 0;
     if (at === slot + 1) latest[hash] = 0;

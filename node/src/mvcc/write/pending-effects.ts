@@ -72,23 +72,13 @@ import {
 import type { StoredRow } from "../read/records.ts";
 import { currentRecords } from "../read/records.ts";
 import { BatchRow, ScratchBuffer } from "./buffers.ts";
+import type { IdempotencyFilter } from "./idempotency-filter.ts";
 import type { HashSecret } from "./keyed-hash.ts";
 import { type IdempotencyLimits, PendingIdempotency } from "./pending-idempotency.ts";
 import { PendingLeases } from "./pending-leases.ts";
 import { RecordOverlay } from "./record-overlay.ts";
+import { type EffectKind, hashBytes, hashLease, hashNumber } from "./state-hash.ts";
 import { SupersededRecords } from "./superseded-records.ts";
-
-/** The byte that identifies each kind of change, other than a key event, in the state hash. */
-const HASH_MARKS = {
-  compaction: 0x43,
-  settings: 0x46,
-  configuration: 0x47,
-  idempotency: 0x49,
-  leaseClock: 0x4b,
-  lease: 0x4c,
-  loaded: 0x4f,
-  reencrypted: 0x52,
-} as const;
 
 export interface EffectsOptions extends HistorySegmentLimits {
   /** Size of the cache of recently written records. */
@@ -110,6 +100,8 @@ export interface EffectsOptions extends HistorySegmentLimits {
   /** Called before each revision's first change. If it throws, the state must be reopened. */
   readonly onRevision?: (revision: number, entry: Pick<StateView, "index" | "timestampMs">) => void;
   readonly idempotency: IdempotencyLimits;
+  /** An empty filter, which is filled with the stored idempotency IDs and kept up to date. */
+  readonly filter?: IdempotencyFilter;
 }
 
 /** After a range delete, the 8th scan starts a memtable flush, and the 24th waits for it. */
@@ -174,7 +166,7 @@ export class PendingEffects implements StateView, EffectSink {
     const to = { batch, scratch: this.#scratch, segment: this.#segment };
     this.#superseded = new SupersededRecords(to, options);
     this.#leases = new PendingLeases(engine, this.#batch);
-    this.#idempotency = new PendingIdempotency(engine, this.#batch, options.idempotency);
+    this.#idempotency = new PendingIdempotency(engine, batch, options);
     this.stats = stats;
   }
 
@@ -192,7 +184,7 @@ export class PendingEffects implements StateView, EffectSink {
     if (settings.sharding !== this.#settings.sharding) this.stats.shardingIndex = this.index;
     this.follow(settings);
     const row = encodeSettings(settings);
-    this.#hashMarked(HASH_MARKS.settings, row);
+    this.#hashMarked("settings", row);
     this.putMeta(SETTINGS_KEY, row);
   }
 
@@ -382,7 +374,7 @@ export class PendingEffects implements StateView, EffectSink {
    * in its separate row, because readers may expect it there.
    */
   replaceValue(key: Uint8Array, value: Uint8Array, previous: StoredRecord): void {
-    this.#hashMarked(HASH_MARKS.reencrypted, key);
+    this.#hashMarked("reencrypted", key);
     this.#hash(value);
     const record = withValue(previous, value);
     const isDetached = previous.value === null;
@@ -400,21 +392,21 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void {
-    this.#hashMarked(HASH_MARKS.lease, this.#leases.grant(id, lease));
+    this.stats.hash = hashLease(this.stats.hash, id, this.#leases.grant(id, lease));
   }
 
   markLease(id: bigint, marks: LeaseMarks): void {
-    this.#hashMarked(HASH_MARKS.lease, this.#leases.mark(id, marks));
+    this.stats.hash = hashLease(this.stats.hash, id, this.#leases.mark(id, marks));
   }
 
   advanceLeaseClock(clockMs: number): void {
     this.stats.leaseClockMs = Math.max(this.stats.leaseClockMs, clockMs);
-    this.#hashNumber(HASH_MARKS.leaseClock, this.stats.leaseClockMs);
+    this.stats.hash = hashNumber(this.stats.hash, "leaseClock", this.stats.leaseClockMs);
   }
 
   endLease(id: bigint, why: LeaseEnd): void {
     this.#leases.end(id, why);
-    this.#hashMarked(HASH_MARKS.lease, leaseKey(id));
+    this.#hashMarked("lease", leaseKey(id));
   }
 
   recordOf(mark: IdempotencyMark): number | null {
@@ -422,7 +414,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   remember(mark: IdempotencyMark, result: CommandResult): void {
-    this.#hashMarked(HASH_MARKS.idempotency, this.#idempotency.add(mark, result, this.timestampMs));
+    this.#hashMarked("idempotency", this.#idempotency.add(mark, result, this.timestampMs));
   }
 
   takeLeaseChanges(): readonly LeaseChange[] {
@@ -431,14 +423,7 @@ export class PendingEffects implements StateView, EffectSink {
 
   compact(compactRevision: Revision): void {
     this.stats.compactRevision = compactRevision;
-    this.#hashNumber(HASH_MARKS.compaction, compactRevision);
-  }
-
-  #hashNumber(mark: number, value: number): void {
-    const { bytes, view } = this.#scratch.reserve(9);
-    bytes[0] = mark;
-    view.setBigUint64(1, BigInt(value));
-    this.#hash(bytes.subarray(0, 9));
+    this.stats.hash = hashNumber(this.stats.hash, "compaction", compactRevision);
   }
 
   /**
@@ -447,7 +432,7 @@ export class PendingEffects implements StateView, EffectSink {
    */
   changeMembers({ index, data }: Entry): void {
     if (index === 1) this.skipTo(FIRST_REVISION, { keepsHistory: true });
-    this.#hashMarked(HASH_MARKS.configuration, data);
+    this.#hashMarked("configuration", data);
   }
 
   skipTo(revision: Revision, { keepsHistory }: { readonly keepsHistory: boolean }): void {
@@ -468,7 +453,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void {
-    this.#hashMarked(HASH_MARKS.loaded, key);
+    this.#hashMarked("loaded", key);
     if (previous !== undefined) {
       // Move the overwritten record to the history, so that a compaction frees its large value.
       this.#reserve(key, previous, previous);
@@ -503,11 +488,8 @@ export class PendingEffects implements StateView, EffectSink {
     this.#hash(bytes.subarray(0, this.#putEvent(this.revision, event)));
   }
 
-  #hashMarked(mark: number, data: Uint8Array): void {
-    const { bytes } = this.#scratch.reserve(1 + data.length);
-    bytes[0] = mark;
-    bytes.set(data, 1);
-    this.#hash(bytes.subarray(0, 1 + data.length));
+  #hashMarked(kind: EffectKind, data: Uint8Array): void {
+    this.stats.hash = hashBytes(this.stats.hash, kind, data);
   }
 
   /** Adds a metadata row, which is written together with the pending effects. */

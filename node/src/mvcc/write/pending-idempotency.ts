@@ -27,6 +27,7 @@ import {
   IDEMPOTENCY_KEY,
   type IdempotencyStats,
 } from "../meta.ts";
+import type { IdempotencyFilter } from "./idempotency-filter.ts";
 import { IdempotencyIndex } from "./idempotency-index.ts";
 
 /** Limits on idempotency records. They must be the same on all members. */
@@ -60,18 +61,26 @@ const BLOCKS_READ = 256;
 
 const NO_RECORDS: IdempotencyStats = { clockMs: 0, first: 0, next: 0 };
 
+interface IdempotencyOptions {
+  readonly idempotency: IdempotencyLimits;
+  readonly filter?: IdempotencyFilter;
+}
+
 export class PendingIdempotency {
   readonly #engine: Engine;
   readonly #batch: EngineBatch;
   readonly #limits: IdempotencyLimits;
   readonly #index: IdempotencyIndex;
+  readonly #filter: IdempotencyFilter | undefined;
   /** The latest leader timestamp at which a record was added. It never goes backwards. */
   #clockMs: number;
   /** The encoded records of the latest block, which may not be full. */
   #block: Uint8Array[];
   #isDirty = false;
 
-  constructor(engine: Engine, batch: EngineBatch, limits: IdempotencyLimits) {
+  constructor(engine: Engine, batch: EngineBatch, options: IdempotencyOptions) {
+    const { idempotency: limits, filter } = options;
+    this.#filter = filter;
     this.#engine = engine;
     this.#batch = batch;
     this.#limits = limits;
@@ -79,7 +88,7 @@ export class PendingIdempotency {
     const location = { path: engine.path, key: IDEMPOTENCY_KEY };
     const stats = row === undefined ? NO_RECORDS : decodeRow(location, row, decodeIdempotencyStats);
     this.#clockMs = stats.clockMs;
-    const { index, block } = load(engine, stats, limits);
+    const { index, block } = load(engine, stats, options);
     this.#index = index;
     this.#block = block;
   }
@@ -98,6 +107,7 @@ export class PendingIdempotency {
     this.#clockMs = Math.max(this.#clockMs, timestampMs);
     this.#forgetOldest(mark);
     const atMs = Math.min(this.#clockMs, mark.atMs ?? this.#clockMs);
+    this.#filter?.count(mark.id, 1);
     return this.#append({ ...mark, atMs, result });
   }
 
@@ -140,6 +150,8 @@ export class PendingIdempotency {
       const isKept =
         !isExpired && index.size < recordsMax && index.sizeOfOldestClient <= shareRecords;
       const kept = isKept ? this.#readOldest() : null;
+      // A record that is requeued stays in the filter, which the main thread may be reading.
+      if (kept === null) this.#filter?.count(index.oldestId, -1);
       index.drop();
       // Delete a stored block of idempotency records once its last record has been dropped.
       if (index.first % RECORDS_PER_BLOCK === 0)
@@ -166,7 +178,7 @@ export class PendingIdempotency {
 function load(
   engine: Engine,
   { first, next }: IdempotencyStats,
-  { recordsMax }: IdempotencyLimits,
+  { idempotency: { recordsMax }, filter }: IdempotencyOptions,
 ): { readonly index: IdempotencyIndex; readonly block: Uint8Array[] } {
   const { path } = engine;
   const index = new IdempotencyIndex(first, recordsMax);
@@ -177,7 +189,10 @@ function load(
       for (const { key, value } of rows) {
         const records = decodeRow({ path, key }, value, decodeRecordBlock);
         const before = Math.max(0, first - firstRecordAt(key));
-        for (const { id, atMs } of records.slice(before)) index.add(id, atMs);
+        for (const { id, atMs } of records.slice(before)) {
+          index.add(id, atMs);
+          filter?.count(id, 1);
+        }
         const isFull = records.length === RECORDS_PER_BLOCK;
         if (index.next === next) block = isFull ? [] : records.map(encodeIdempotencyRecord);
       }

@@ -89,8 +89,8 @@ export class PendingLeases {
     }
   }
 
-  /** Creates or updates a lease. @returns the encoded row, for the state hash */
-  grant(id: bigint, granted: Omit<StoredLease, "keyBytes">): Uint8Array {
+  /** Creates or updates a lease, and returns it. */
+  grant(id: bigint, granted: Omit<StoredLease, "keyBytes">): StoredLease {
     const existing = this.get(id);
     const lease = { keyBytes: 0, ...existing, ...granted };
     this.#set(id, lease);
@@ -98,14 +98,14 @@ export class PendingLeases {
     this.#countLease(lease, 1);
     const { ttlMs, grantedAt } = lease;
     this.#changes.push({ type: "granted", lease: id, ttlMs, grantedAt, owner: lease.owner });
-    return Buffer.concat([leaseKey(id), encodeLease(lease)]);
+    return lease;
   }
 
-  /** Updates fields of an existing lease. @returns the encoded row, for the state hash */
-  mark(id: bigint, marks: LeaseMarks): Uint8Array {
+  /** Updates fields of an existing lease, and returns it. */
+  mark(id: bigint, marks: LeaseMarks): StoredLease {
     const lease = { ...this.#existing(id), ...marks };
     this.#set(id, lease);
-    return Buffer.concat([leaseKey(id), encodeLease(lease)]);
+    return lease;
   }
 
   end(id: bigint, why: LeaseEnd): void {

@@ -14,15 +14,15 @@ function writingFollower(): Follower {
   return follower;
 }
 
-test("proposals are batched during a log write, and then sent in one message", () => {
+test("during a log write, the first two proposals are forwarded at once, and later ones in one message", () => {
   const follower = writingFollower();
-  follower.propose().catch(assert.fail);
-  follower.run();
-  follower.propose().catch(assert.fail);
-  follower.run();
-  assert.deepEqual(follower.forwarded, []);
+  for (let count = 0; count < 4; count += 1) {
+    follower.propose().catch(assert.fail);
+    follower.run();
+  }
+  assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE], [FIRST_SEQUENCE + 1]]);
   follower.settle();
-  assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE, FIRST_SEQUENCE + 1]]);
+  assert.deepEqual(follower.forwarded.slice(2), [[FIRST_SEQUENCE + 2, FIRST_SEQUENCE + 3]]);
 });
 
 test("a follower that isn't writing to its log forwards a proposal at once, even if earlier ones are unfinished", () => {
@@ -37,8 +37,11 @@ test("a follower that isn't writing to its log forwards a proposal at once, even
 
 test("proposals that are being batched during a stalled disk write are forwarded to the leader after one tick", () => {
   const follower = writingFollower();
-  follower.propose().catch(assert.fail);
+  for (let count = 0; count < 3; count += 1) {
+    follower.propose().catch(assert.fail);
+    follower.run();
+  }
   follower.tick();
   follower.run();
-  assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE]]);
+  assert.deepEqual(follower.forwarded.at(-1), [FIRST_SEQUENCE + 2]);
 });

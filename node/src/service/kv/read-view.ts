@@ -2,13 +2,14 @@
  * The store at one revision, like etcd's `mvcc.ReadView`. It reads a range of any size page by page
  * and holds nothing in between, so it needs no closing.
  */
-import { LRUCache } from "lru-cache";
 import type { LimitsConfig } from "../../config/index.ts";
 import {
+  fromBound,
   isEmptySpan,
   nextKey,
   type RecordMetadata,
   type Revision,
+  toBound,
   withValue,
 } from "../../kv/index.ts";
 import type {
@@ -23,17 +24,18 @@ import type { Identity, KeyRange } from "../authorization.ts";
 import type { Caller } from "../gate.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
-import { lazyValue, type Sealer } from "../sealer.ts";
+import { type Allocate, lazyValue, type Sealer } from "../sealer.ts";
+import type { CountCache, CountedRange } from "./count-cache.ts";
 import { rejectionOf } from "./writes.ts";
 
 /** An existing key. Its value is decrypted on demand. */
 export interface StoredKey {
   readonly metadata: RecordMetadata;
   /**
-   * Decrypts the key's value, into `scratch` if possible, to save an allocation.
+   * Decrypts the key's value. It may call `allocate` once for the result's memory.
    * @throws ApiError VALUE_UNREADABLE
    */
-  readonly value: (scratch?: ArrayBuffer) => Uint8Array;
+  readonly value: (allocate?: Allocate) => Uint8Array;
 }
 
 /** A key and its data, as one row of a range read's page. */
@@ -59,14 +61,6 @@ function copyOf({ key, record }: KeyValue): KeyValue {
 /** Estimates the memory of a row. Its objects take more than a short key and value do. */
 export function rowBytes({ key, valueBytes }: Row): number {
   return key.length + valueBytes + 512;
-}
-
-/** Caches how many keys a paged list has left from `start` on, by revision and range end. */
-export type CountCache = LRUCache<string, { readonly start: Uint8Array; readonly keys: number }>;
-
-/** Creates the cache for the lists that a node's clients are reading. */
-export function createCountCache(): CountCache {
-  return new LRUCache({ max: 256 });
 }
 
 /** The dependencies that all read views of a node share. */
@@ -144,6 +138,13 @@ export class ReadView {
     return this.#revision;
   }
 
+  /** Checks that this node still offers the view's revision to new reads. */
+  async checkVisible(): Promise<void> {
+    const { revision, compactRevision } = await this.reader.replica.summary();
+    const isCompacted = this.#revision !== null && this.#revision < compactRevision;
+    if (isCompacted) throw rejectionOf("REVISION_COMPACTED", revision);
+  }
+
   /** Reads one key. */
   async get(key: Uint8Array, keysOnly: boolean): Promise<Row | undefined> {
     const result = await this.reader.replica.getAt(key, this.#revision, this.#window);
@@ -177,21 +178,9 @@ export class ReadView {
     }
   }
 
-  /**
-   * Counts the keys in [start, end). etcd's clients get the remaining count with every page of a
-   * list, from any node. So a node counts the whole list once and caches the result. For a later
-   * page, it subtracts the keys between the cached start and that page's start.
-   */
+  /** Counts the keys in [start, end). */
   async count(start: Uint8Array, end: Uint8Array): Promise<number> {
-    const name = await this.#nameOf(end);
-    const known = this.options.counts.get(name);
-    const isAhead = known !== undefined && Buffer.compare(known.start, start) <= 0;
-    const keys = isAhead
-      ? known.keys - (await this.#countAll(known.start, start))
-      : (known?.keys ?? 0) + (await this.#countAll(start, known?.start ?? end));
-    // Copy the key, because it may be a view that keeps a whole request in memory.
-    if (start.length > 0) this.options.counts.set(name, { start: Uint8Array.from(start), keys });
-    return keys;
+    return await this.#count(await this.#countedRange(end), start, { keys: 0, next: start });
   }
 
   /** Counts the keys of a range that follow a page, without counting that page's keys again. */
@@ -199,17 +188,33 @@ export class ReadView {
     page: { readonly start: Uint8Array; readonly last: Uint8Array; readonly keys: number },
     end: Uint8Array,
   ): Promise<number> {
-    const name = await this.#nameOf(end);
-    const start = nextKey(page.last);
-    if (!this.options.counts.has(name)) return await this.count(start, end);
-    const keys = (await this.count(page.start, end)) - page.keys;
-    this.options.counts.set(name, { start, keys });
+    const known = { keys: page.keys, next: nextKey(page.last) };
+    return (await this.#count(await this.#countedRange(end), page.start, known)) - page.keys;
+  }
+
+  /** Counts a range's keys from `start` on. @param known the number of keys before `known.next` */
+  async #count(
+    range: CountedRange,
+    start: Uint8Array,
+    known: { readonly keys: number; readonly next: Uint8Array },
+  ): Promise<number> {
+    const { counts } = this.options;
+    const next = toBound(known.next);
+    const mark = await counts.nearest(range, next, this.reader.replica);
+    const marked = fromBound(mark?.start ?? range.end);
+    let keys = mark?.keys ?? 0;
+    if (mark === undefined || mark.start > next) {
+      keys += known.keys + (await this.#countAll(known.next, marked));
+    } else if (Buffer.compare(marked, start) > 0) {
+      keys += known.keys - (mark.start === next ? 0 : await this.#countAll(marked, known.next));
+    } else if (Buffer.compare(marked, start) < 0) keys -= await this.#countAll(marked, start);
+    if (next !== "") counts.add(range, { start: next, keys: keys - known.keys });
     return keys;
   }
 
-  async #nameOf(end: Uint8Array): Promise<string> {
+  async #countedRange(end: Uint8Array): Promise<CountedRange> {
     const { importSteps } = await this.reader.replica.summary();
-    return `${importSteps} ${await this.revision()} ${Buffer.from(end).toString("latin1")}`;
+    return { importSteps, revision: await this.revision(), end: toBound(end) };
   }
 
   async #countAll(start: Uint8Array, end: Uint8Array): Promise<number> {

@@ -2,11 +2,14 @@
  * A transaction as a client sends it: its types, its validation and the permissions it requires. As
  * in etcd, all branches count, because any of them may run. This file does no I/O.
  */
+
 import type { LimitsConfig } from "../../config/index.ts";
 import {
   allComparisons,
   allOperations,
+  type Command,
   type ComparisonOperator,
+  type Condition,
   endsBefore,
   isEmptySpan,
   type MetadataComparison,
@@ -14,6 +17,7 @@ import {
   TRANSACTION_DEPTH_MAX,
   type Transaction,
   type TransactionOperation,
+  toRevision,
 } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyRange, Permission } from "../authorization.ts";
@@ -57,6 +61,39 @@ export function permissionsForTransaction(transaction: ClientTransaction): reado
     { verb: "write", ranges: writes.filter((range) => !isEmptySpan(range)) },
   ];
   return permissions.filter(({ ranges }) => ranges.length > 0);
+}
+
+/**
+ * Recognizes Kubernetes' create and update: if a key has a modRevision, put it, and else possibly
+ * read it. Returns the put with that condition, or null for any other transaction.
+ */
+export function toConditionalPut({
+  comparisons,
+  success,
+  failure,
+}: ClientTransaction): Extract<Command, { readonly type: "put" }> | null {
+  const [[comparison], [put], [read]] = [comparisons, success, failure];
+  if (comparisons.length !== 1 || success.length !== 1 || failure.length > 1) return null;
+  if (put?.type !== "put" || put.returnsPrevious || put.mustExist || put.keepsValue) return null;
+  const { key, value, lease } = put;
+  if (comparison?.target !== "modRevision" || comparison.operator !== "=") return null;
+  const revision = comparison.operand;
+  if (typeof revision !== "number" || !Number.isSafeInteger(revision) || revision < 0) return null;
+  if (!isKey(comparison.range, key) || lease === "kept") return null;
+  if (read !== undefined) {
+    if (read.type !== "range" || read.revision !== undefined || !isKey(read.range, key))
+      return null;
+  }
+  const condition: Condition =
+    revision === 0 ? { type: "absent" } : { type: "modRevision", revision: toRevision(revision) };
+  const command = { type: "put", key, value, condition } as const;
+  return lease === undefined ? command : { ...command, lease };
+}
+
+function isKey({ start, end }: KeyRange, key: Uint8Array): boolean {
+  if (end !== null || start.length !== key.length) return false;
+  for (let at = 0; at < key.length; at += 1) if (start[at] !== key[at]) return false;
+  return true;
 }
 
 /** Maximum comparisons and operations in total, unless `limits.batchOperationsMax` is higher. */

@@ -8,6 +8,7 @@
  * compares, and the entry fails with CONFLICT if the values have changed by then. Such transactions
  * queue per client and key, and back off between attempts.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   allComparisons,
@@ -29,6 +30,7 @@ import {
 } from "../../kv/index.ts";
 import type { ReplicaPort, StaleLimit } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
+import type { Permission } from "../authorization.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import { clientKey } from "../limits/clients.ts";
@@ -45,6 +47,7 @@ import {
   checkTransaction,
   OVERLAPS_MAX,
   permissionsForTransaction,
+  toConditionalPut,
   type ValueComparison,
 } from "./transaction-request.ts";
 import {
@@ -56,7 +59,7 @@ import {
   type Outcome,
   type Path,
 } from "./transaction-results.ts";
-import { leasesOfOne, rejectionOf } from "./writes.ts";
+import { checkSizes, leasesOfOne, rejectionOf } from "./writes.ts";
 
 /**
  * Runs tasks one at a time per key, in the order of their arrival. Transactions that compare the
@@ -123,6 +126,7 @@ interface Responder<T> {
   format(result: TransactionResult<typeof PUT>): Promise<T>;
 }
 
+type Put = Extract<Command, { readonly type: "put" }>;
 type Decision = Extract<CommandResult, { readonly type: "transaction" }>;
 
 /** An authorized transaction request: its caller, replica and deadline. */
@@ -220,7 +224,54 @@ export class Transactions {
     return this.#run(caller, request, { collects: false, respond: format, format });
   }
 
-  async #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
+  #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
+    // A stored result must be a transaction's, and shards route a transaction by rules of its own.
+    const isPlain = caller.idempotency === undefined && !this.#gate.isSharded;
+    const put = isPlain && this.#options.tasks.hasTime ? toConditionalPut(request) : null;
+    return put === null || commandBytes(put) > this.#options.limits.bodyBytesMax / 4
+      ? this.#runAny(caller, request, responder)
+      : this.#putIf(caller, { request, put }, responder);
+  }
+
+  /** Runs a transaction as a put with a condition, which is cheaper on every member. */
+  async #putIf<T>(
+    caller: Caller,
+    { request, put }: { readonly request: TransactionRequest; readonly put: Put },
+    responder: Responder<T>,
+  ): Promise<T> {
+    const { limits, sealer, quotas, writer, tasks, leases } = this.#options;
+    checkSizes(put, limits);
+    const ranges = [{ start: put.key, end: null }];
+    const permissions: readonly Permission[] = [
+      { verb: "read", ranges },
+      { verb: "write", ranges },
+    ];
+    const replica = this.#gate.authorize(caller, permissions, "atomicRead");
+    const startedMs = performance.now();
+    const call = { caller, replica, endsAtMs: startedMs + caller.deadlineMs };
+    const command = { ...put, value: sealer.seal(put.key, put.value) };
+    tasks.charge(performance.now() - startedMs);
+    const isDenied =
+      put.lease !== undefined && (await leases.findDenied(caller, leasesOfOne(put))).size > 0;
+    // A lease or a quota may reject the put only if its condition holds.
+    if (isDenied || !quotas.fitsEasily(command)) return await this.#write(call, request, responder);
+    const { result } = await writer.propose(replica, caller, command);
+    const { revision } = result;
+    if (result.type === "put") {
+      return await responder.format({ revision, succeeded: true, results: [PUT] });
+    }
+    if (needsRetry(result)) return await this.#write(call, request, responder);
+    if (result.type !== "failed") throw new Error(`a put returned a ${result.type} result`);
+    if (result.code !== "CONDITION_FAILED") throw rejectionOf(result.code, revision);
+    const decision = { type: "transaction", revision, succeeded: false, changes: 0 } as const;
+    return await this.#respond(call, { request, decision }, responder);
+  }
+
+  async #runAny<T>(
+    caller: Caller,
+    request: TransactionRequest,
+    responder: Responder<T>,
+  ): Promise<T> {
     const { limits, memory } = this.#options;
     const parts = checkTransaction(request, limits);
     const permissions = permissionsForTransaction(request);

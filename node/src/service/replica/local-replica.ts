@@ -100,7 +100,7 @@ export class LocalReplica implements ReplicaPort {
   }
 
   async summary(): Promise<ReplicaSummary> {
-    const { revision, compactRevision, leases, settings } = this.driver.status().state;
+    const { revision, compactRevision, leases, settings } = this.driver.position().state;
     return { revision, compactRevision, leases, importSteps: settings.import?.sequence ?? 0 };
   }
 
@@ -122,7 +122,7 @@ export class LocalReplica implements ReplicaPort {
       return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     }
     // Reject lease renewals on a read-only former primary, as its replacement won't see them.
-    if (request.renews && this.driver.status().state.settings.demotedAt !== undefined) {
+    if (request.renews && this.driver.position().state.settings.demotedAt !== undefined) {
       return Promise.reject(rejectionOf("DEMOTED", 0));
     }
     if (request.renews && this.guard?.hold.isHolding())

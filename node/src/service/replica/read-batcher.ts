@@ -37,7 +37,7 @@ interface Batch {
 export function readCurrent(replica: ReplicaService, keys: readonly Uint8Array[]): CurrentRecords {
   const records = replica.reader.getMany(keys);
   // A record can be newer than the replica's last known revision, so report the higher one.
-  let revision: number = replica.status().state.revision;
+  let revision: number = replica.position().state.revision;
   for (const record of records) {
     if (record !== undefined && record.modRevision > revision) revision = record.modRevision;
   }

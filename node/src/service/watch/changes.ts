@@ -1,14 +1,17 @@
 /** The events of a watch. Their values are read and decrypted only when an encoder needs them. */
+
 import {
   type EventPosition,
   type KvRecord,
   type Revision,
   type StoredEvent,
   toRevision,
+  valueBytes,
 } from "../../kv/index.ts";
-import type { GetResult, ReplicaPort } from "../../replica/index.ts";
+import type { AppliedChanges, GetResult, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/read-view.ts";
+import { toRow } from "../kv/read-view.ts";
 import type { Sealer } from "../sealer.ts";
 
 export interface ChangeOptions {
@@ -109,4 +112,42 @@ export class Change {
     const { key } = this;
     return { key, metadata: record, value: () => this.#options.sealer.open(key, record.value) };
   }
+}
+
+/** A put or delete whose records are in memory. */
+export interface AppliedEvent {
+  readonly type: "put" | "delete";
+  readonly key: Uint8Array;
+  readonly revision: Revision;
+  /** Whether the change created the key. */
+  readonly created: boolean;
+  /** The key after the change, or null if it was deleted. */
+  readonly current: KeyOfRange | null;
+  /** The key before the change, or null if it didn't exist or the watch doesn't want it. */
+  readonly previous: KeyOfRange | null;
+}
+
+/** Maximum size of the values that one watch is sent while they're applied. */
+const APPLIED_BYTES_MAX = 64 * 1024;
+
+/** Returns the events for changes, or null if they're large or need a value from the disk. */
+export function toAppliedEvents(
+  { list, source }: AppliedChanges,
+  withPrevious: boolean,
+  sealer: Sealer,
+): readonly AppliedEvent[] | null {
+  const events: AppliedEvent[] = [];
+  let bytes = 0;
+  for (const change of list) {
+    const { type, key, revision, record, previousRevision } = change;
+    bytes += key.length + (record?.value.length ?? 0);
+    if (withPrevious && change.previous !== undefined) bytes += valueBytes(change.previous);
+    if (bytes > APPLIED_BYTES_MAX) return null;
+    const old = withPrevious ? source.previousOf(change) : undefined;
+    if (old === null) return null;
+    const current = record === undefined ? null : toRow(sealer, { key, record });
+    const previous = old === undefined ? null : toRow(sealer, { key, record: old });
+    events.push({ type, key, revision, created: previousRevision === 0, current, previous });
+  }
+  return events;
 }

@@ -32,6 +32,8 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
       events.push(order);
       return 1;
     },
+    withPrevious: false,
+    encodeApplied: () => assert.fail("not used"),
     sendCreated: () => undefined,
     sendEvents: ({ events, isPartial }) => {
       sent.push(`${events.join("")}${isPartial ? "…" : ""}`);

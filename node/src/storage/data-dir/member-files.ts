@@ -27,7 +27,6 @@ import {
 } from "../../raft/index.ts";
 import type { Divergence, Identity } from "../../replica/index.ts";
 import { type Files, readWhole, writeAtomically } from "../files.ts";
-import { packEntries } from "../log/entry-block.ts";
 import { type LogOptions, SegmentedLog } from "../log/log.ts";
 
 export const MEMBER_DIRECTORY = "member";
@@ -92,7 +91,7 @@ export function finishMember(files: Files, root: string, made: NewMember): void 
   const start = { ...made.log, clusterId, hardState };
   const log = SegmentedLog.create(files, logDirectory(unfinished), start);
   if (made.base !== undefined) log.reset(made.base.index, made.base.term);
-  if (made.entries.length > 0) log.append(null, [packEntries(made.entries)]);
+  if (made.entries.length > 0) log.append(null, made.entries);
   log.close();
   writeCurrent(files, unfinished, { state: stateName(1), pendingSnapshot: null });
   const provisional = Buffer.from(encodeConfiguration(made.provisional)).toString("base64");

@@ -20,6 +20,8 @@ export interface RawIterator {
 export interface RocksReads {
   /** Returns the keys' values, stopping at the first one that wasn't read within `msMax`. */
   getMany(keys: readonly Uint8Array[], msMax: number | undefined): Items;
+  /** Stops at the first key that isn't in memory. Without the add-on, it reads from the disk. */
+  getCached(keys: readonly Uint8Array[]): Items;
   iterate(range: EngineRange): RawIterator;
 }
 
@@ -29,12 +31,14 @@ export function createReads(context: DatabaseContext, native: StorageAddon | nul
     return {
       getMany: (keys, timeout) =>
         untilLate(binding.db_get_many_sync(context, keys, timeout ? { timeout } : undefined)),
+      getCached: (keys) => untilLate(binding.db_get_many_sync(context, keys, undefined)),
       iterate: (range) => iterateByRow(context, range),
     };
   }
   const handle = binding.db_get_handle(context);
   return {
     getMany: (keys, msMax = 0) => unpack(native.getMany(handle, pack(keys), msMax)),
+    getCached: (keys) => unpack(native.getCached(handle, pack(keys))),
     iterate: (range) =>
       range.sharesMemory && !range.reverse && range.values !== false
         ? iteratePacked(native, handle, range)
@@ -120,9 +124,10 @@ function pack(items: readonly Uint8Array[]): Uint8Array {
 
 function unpack(packed: Buffer): Items {
   const { buffer, byteOffset } = packed;
+  const view = new DataView(buffer, byteOffset, packed.length);
   const items: (Uint8Array | undefined)[] = [];
   for (let at = 0; at < packed.length; ) {
-    const length = packed.readInt32LE(at);
+    const length = view.getInt32(at, true);
     at += LENGTH_BYTES;
     items.push(length < 0 ? undefined : new Uint8Array(buffer, byteOffset + at, length));
     at += Math.max(0, length);

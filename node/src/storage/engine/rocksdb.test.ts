@@ -8,6 +8,7 @@ import { type TestContext, test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { testEngineContract } from "../../../testing/mvcc/engine-contract.ts";
 import { StorageError } from "../../mvcc/errors.ts";
+import { addon } from "../../native/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 
 function makeDirectory(): Promise<string> {
@@ -218,4 +219,22 @@ test("a process can exit with an open RocksDB iterator", async (context) => {
   const args = [import.meta.resolve("./rocksdb.ts"), await tempDirectory(context)];
   const { status, stderr } = spawnSync(process.execPath, ["--eval", program, ...args]);
   assert.equal(status, 0, `${stderr}`);
+});
+
+test("a read of cached rows reports a miss for a row on the disk, and never a wrong value", async (context) => {
+  const directory = await tempDirectory(context);
+  await fill(directory);
+  const engine = await RocksEngine.open(directory, { ...SMALL, cacheBytes: 8 * 1024 * 1024 });
+  let misses = 0;
+  for (let n = 0; n < ROWS; n += 97) {
+    const cold = engine.getCached([rowKey(n)]);
+    if (cold === null) misses += 1;
+    else assert.deepEqual(Buffer.from(cold[0] ?? ""), rowValue(n));
+    read(engine, n);
+    assert.deepEqual(Buffer.from(engine.getCached([rowKey(n)])?.[0] ?? ""), rowValue(n));
+    assert.equal(engine.getCached([rowKey(ROWS + n)])?.[0], undefined);
+  }
+  await engine.close();
+  // Without the add-on, every row is read from the disk.
+  assert.equal(misses > 100, addon.storage !== null);
 });

@@ -222,6 +222,16 @@ export class RocksEngine implements Engine {
     }
   }
 
+  getCached(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | null {
+    this.#assertOpen();
+    try {
+      const rows = this.#reads.getCached(keys);
+      return rows.length === keys.length ? rows : null;
+    } catch (cause) {
+      throw toStorageError(this.path, `read ${keys.length} keys`, cause);
+    }
+  }
+
   iterate(range: EngineRange): EngineIterator {
     this.#assertOpen();
     const iterator = new RocksIterator(this.path, range.start, {

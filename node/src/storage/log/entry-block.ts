@@ -1,10 +1,10 @@
 /**
- * Contiguous log entries packed into one buffer, as they are sent to the writer thread and stored
- * in the log. Only the first index is stored.
+ * Contiguous log entries packed into one buffer, as they are stored in the log.
+ * Only the first index is stored.
  *
  *   entry  type u8, term u64, length u32, data
  */
-import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
+import { ByteReader, DecodeError } from "../../codec/index.ts";
 import { type Entry, type EntryType, type LogIndex, toLogIndex, toTerm } from "../../raft/index.ts";
 
 export interface EntryBlock {
@@ -24,27 +24,28 @@ const TWO_POW_32 = 0x1_0000_0000;
 export const EMPTY_BLOCK: EntryBlock = { firstIndex: 0, count: 0, bytes: new Uint8Array(0) };
 
 /** Returns the size of the entries when packed into a block. */
-function packedBytes(entries: readonly Entry[]): number {
+export function packedBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (const entry of entries) bytes += ENTRY_HEADER_BYTES + entry.data.length;
   return bytes;
 }
 
-/** Packs contiguous entries. @throws RangeError when they are not contiguous */
-export function packEntries(entries: readonly Entry[]): EntryBlock {
-  const writer = new ByteWriter(packedBytes(entries));
-  writeEntries(writer, entries);
-  return { firstIndex: entries[0]?.index ?? 0, count: entries.length, bytes: writer.finish() };
-}
-
-function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
+/** Packs entries into a buffer of `packedBytes`. @throws RangeError if they aren't contiguous */
+export function writeEntries(bytes: Uint8Array, entries: readonly Entry[]): void {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let expected: number | undefined;
-  for (const entry of entries) {
-    if (expected !== undefined && entry.index !== expected) {
-      throw new RangeError(`entries must be contiguous: got ${entry.index} after ${expected - 1}`);
+  let at = 0;
+  for (const { index, type, term, data } of entries) {
+    if (expected !== undefined && index !== expected) {
+      throw new RangeError(`entries must be contiguous: got ${index} after ${expected - 1}`);
     }
-    expected = entry.index + 1;
-    writer.u8(TYPES.indexOf(entry.type)).u64(entry.term).bytes(entry.data);
+    expected = index + 1;
+    bytes[at] = TYPES.indexOf(type);
+    view.setUint32(at + 1, Math.floor(term / TWO_POW_32));
+    view.setUint32(at + 5, term % TWO_POW_32);
+    view.setUint32(at + 9, data.length);
+    bytes.set(data, at + ENTRY_HEADER_BYTES);
+    at += ENTRY_HEADER_BYTES + data.length;
   }
 }
 

@@ -38,11 +38,9 @@ export function frameBytes(payloadBytes: number): number {
   return Math.ceil((FRAME_HEADER_BYTES + payloadBytes) / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
 }
 
-/** Computes the CRC-32 of the concatenated chunks, seeded with the segment's salt. */
-export function payloadCrc(chunks: readonly Uint8Array[], salt: number): number {
-  let crc = salt;
-  for (const chunk of chunks) crc = crc32(chunk, crc);
-  return crc;
+/** Computes the CRC-32 of a frame's payload, seeded with the segment's salt. */
+export function payloadCrc(payload: Uint8Array, salt: number): number {
+  return payload.length === 0 ? salt : crc32(payload, salt);
 }
 
 function setU64(view: DataView, at: number, value: number): void {
@@ -54,20 +52,22 @@ function getU64(view: DataView, at: number): number {
   return view.getUint32(at) * TWO_POW_32 + view.getUint32(at + 4);
 }
 
-export function encodeFrameHeader(frame: FrameHeader, salt: number): Uint8Array {
-  const bytes = new Uint8Array(FRAME_HEADER_BYTES);
-  const view = new DataView(bytes.buffer);
+/** Encodes a frame's header into the start of `bytes`. */
+export function writeFrameHeader(bytes: Uint8Array, frame: FrameHeader, salt: number): void {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, FRAME_HEADER_BYTES);
   view.setUint32(0, MAGIC);
   view.setUint32(8, frame.position);
   view.setUint32(12, frame.ordinal);
   view.setUint32(16, frame.entryCount);
   view.setUint32(20, frame.payloadBytes);
   view.setUint32(24, frame.payloadCrc);
+  view.setUint32(28, 0);
   setU64(view, 32, frame.firstIndex);
   setU64(view, 40, frame.hardState.currentTerm);
   setU64(view, 48, frame.hardState.votedFor ?? 0);
-  view.setUint32(4, crc32(bytes.subarray(8), salt));
-  return bytes;
+  setU64(view, 56, 0);
+  const covered = new Uint8Array(bytes.buffer, bytes.byteOffset + 8, FRAME_HEADER_BYTES - 8);
+  view.setUint32(4, crc32(covered, salt));
 }
 
 /** Decodes the frame header at `position` of a segment, or returns null if none is intact. */

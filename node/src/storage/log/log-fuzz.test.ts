@@ -14,7 +14,7 @@ import {
 } from "../../../testing/storage/log/log.ts";
 import { DecodeError } from "../../codec/index.ts";
 import { StorageError } from "../../mvcc/errors.ts";
-import { packEntries, unpackEntries, visitEntries } from "./entry-block.ts";
+import { packedBytes, unpackEntries, visitEntries, writeEntries } from "./entry-block.ts";
 import { decodeFrameHeader } from "./frame.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from "./segment-header.ts";
 
@@ -36,7 +36,8 @@ function mutated(bytes: Uint8Array, random: () => number): Uint8Array {
 describe("fuzz: log decoders", () => {
   it("a mutated entry block decodes or throws DecodeError, and `visitEntries` agrees", () => {
     const random = seededRandom(11);
-    const valid = packEntries(entries(1, 5, 3, 40)).bytes;
+    const valid = new Uint8Array(packedBytes(entries(1, 5, 3, 40)));
+    writeEntries(valid, entries(1, 5, 3, 40));
     for (let round = 0; round < ROUNDS; round += 1) {
       const bytes = round % 2 === 0 ? mutated(valid, random) : randomBytes(random, round % 90);
       const block = { firstIndex: 1, count: 1 + Math.floor(random() * 6), bytes };

@@ -181,7 +181,7 @@ class LogFacts {
 export interface NotedFrame {
   readonly segment: number;
   readonly position: number;
-  readonly blocks: readonly EntryBlock[];
+  readonly block: EntryBlock;
 }
 
 export class LogView {
@@ -227,14 +227,12 @@ export class LogView {
   }
 
   /** Adds a frame, which replaces any entries at and after its first index. */
-  note({ segment, position, blocks }: NotedFrame): void {
-    const firstIndex = blocks[0]?.firstIndex;
-    if (firstIndex === undefined) return;
-    let count = 0;
-    for (const block of blocks) count += block.count;
+  note({ segment, position, block }: NotedFrame): void {
+    const { firstIndex, count } = block;
+    if (count === 0) return;
     this.cutFrom(firstIndex);
     this.#table.add({ firstIndex, count, segment, position });
-    for (const block of blocks) this.#facts.note(block);
+    this.#facts.note(block);
     this.#lastIndex = firstIndex + count - 1;
   }
 

@@ -14,7 +14,6 @@ import {
 } from "../../../testing/storage/log/log.ts";
 import { SimulatedCrash } from "../../../testing/storage/simulated-files.ts";
 import { type Entry, type HardState, toNodeId, toTerm } from "../../raft/index.ts";
-import { packEntries } from "./entry-block.ts";
 import type { SegmentedLog } from "./log.ts";
 
 /** The expected contents of a correct log. */
@@ -57,7 +56,7 @@ function appendStep(model: Model, random: () => number): Step {
   const list = entries(first, first + count - 1, term, Math.floor(random() * 900));
   const cut = count === 0 ? model : upTo(model, first - 1);
   return {
-    act: (log) => log.append(hardState, count === 0 ? [] : [packEntries(list)]),
+    act: (log) => log.append(hardState, list),
     after: [{ ...cut, hardState, list: [...cut.list, ...list] }, model, cut],
   };
 }

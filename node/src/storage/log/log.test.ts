@@ -14,9 +14,10 @@ import {
   type TestLog,
 } from "../../../testing/storage/log/log.ts";
 import { toNodeId, toTerm } from "../../raft/index.ts";
-import { ENTRY_HEADER_BYTES, packEntries } from "./entry-block.ts";
-import { encodeFrameHeader, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
+import { ENTRY_HEADER_BYTES, packedBytes } from "./entry-block.ts";
+import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes, writeFrameHeader } from "./frame.ts";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.ts";
+import { encodeFrame } from "./tail.ts";
 
 function indexes(list: readonly { index: number }[]): number[] {
   return list.map(({ index }) => index);
@@ -164,8 +165,7 @@ describe("operations and files that the Raft log rejects", () => {
       (test: TestLog) => put(test.log, [entry(5, 2)]),
       (test: TestLog) => put(test.log, [entry(0, 2)]),
       (test: TestLog) => put(test.log, [entry(4, 2)], 1),
-      (test: TestLog) =>
-        test.log.append(null, [packEntries([entry(4, 2)]), packEntries([entry(6, 2)])]),
+      (test: TestLog) => test.log.append(null, [entry(4, 2), entry(6, 2)]),
     ]) {
       const test = newLog(1);
       put(test.log, entries(1, 3, 2), 2);
@@ -253,7 +253,7 @@ describe("segmented log: damage detection", () => {
     put(test.log, entries(1, 2, 3));
     // The vote overwrites the first frame. Without the check of each frame's position, the file's
     // last frame would wrongly show that there was no vote.
-    const between = frameBytes(0) + frameBytes(packEntries(entries(1, 2, 3)).bytes.length);
+    const between = frameBytes(0) + frameBytes(packedBytes(entries(1, 2, 3)));
     test.files.misdirectNextWrite(-between);
     test.log.append({ currentTerm, votedFor: toNodeId(2) }, []);
     assert.throws(() => reopen(test), { code: "CORRUPT" });
@@ -312,7 +312,9 @@ describe("log recovery after a partly completed write", () => {
     // Simulate a client that knows its value's offset in the file, but not the segment's salt.
     const inData = FRAME_HEADER_BYTES + ENTRY_HEADER_BYTES;
     const position = SEGMENT_HEADER_BYTES + 2 * FRAME_ALIGNMENT;
-    const forged = encodeFrameHeader(
+    const forged = new Uint8Array(FRAME_HEADER_BYTES);
+    writeFrameHeader(
+      forged,
       {
         position,
         ordinal: 1,
@@ -332,4 +334,20 @@ describe("log recovery after a partly completed write", () => {
     assert.equal(reopen(test).lastIndex, 0);
     assert.equal(test.notices.length, 1);
   });
+});
+
+it("entries that a killed process left in the page cache survive a power cut after the next start", () => {
+  for (let seed = 1; seed <= 20; seed += 1) {
+    const test = newLog(seed);
+    const written = entries(1, 3, 1);
+    const payloadBytes = packedBytes(written);
+    const tail = test.log.tailFor(1, payloadBytes);
+    const hardState = { currentTerm: toTerm(1), votedFor: null };
+    const next = { hardState, firstIndex: 1, entries: written, payloadBytes };
+    const { chunks, position } = encodeFrame(tail, next, test.options);
+    test.files.open(tail.path).write(chunks, position);
+    assert.equal(openLog(test.files, test.options).lastIndex, 3);
+    test.files.crash();
+    assert.equal(openLog(test.files, test.options).lastIndex, 3);
+  }
 });

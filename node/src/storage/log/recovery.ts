@@ -10,7 +10,7 @@ import type { ClusterId, HardState } from "../../raft/index.ts";
 import type { Files, OpenFile } from "../files.ts";
 import type { FrameHeader } from "./frame.ts";
 import { LogView } from "./log-index.ts";
-import { Segment, type SegmentOptions } from "./segment.ts";
+import { Segment } from "./segment.ts";
 import {
   decodeSegmentHeader,
   parseSegmentName,
@@ -18,6 +18,7 @@ import {
   type SegmentHeader,
 } from "./segment-header.ts";
 import { scanSegment } from "./segment-scan.ts";
+import type { SegmentOptions } from "./tail.ts";
 
 export interface LogOptions extends SegmentOptions {
   /** Maximum bytes of not yet applied log entries that recovery keeps in memory. */
@@ -126,8 +127,8 @@ class LogScan implements LogContents {
     if (firstIndex < segment.firstIndex || firstIndex > this.view.lastIndex + 1) {
       throw corrupt(where, `entry ${firstIndex} follows entry ${this.view.lastIndex}`);
     }
-    const blocks = [{ firstIndex, count, bytes: payload }];
-    this.view.note({ segment: segment.sequence, position, blocks });
+    const block = { firstIndex, count, bytes: payload };
+    this.view.note({ segment: segment.sequence, position, block });
   }
 }
 

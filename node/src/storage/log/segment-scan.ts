@@ -51,7 +51,7 @@ export function scanSegment(
     const start = position + FRAME_HEADER_BYTES;
     const payload = bytes.subarray(start, start + header.payloadBytes);
     const isWhole = payload.length === header.payloadBytes;
-    if (!isWhole || payloadCrc([payload], salt) !== header.payloadCrc) break;
+    if (!isWhole || payloadCrc(payload, salt) !== header.payloadCrc) break;
     onFrame(header, payload);
     position += frameBytes(header.payloadBytes);
     ordinal += 1;

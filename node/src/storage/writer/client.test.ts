@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CONFIGURATION } from "../../../testing/storage/storage.ts";
+import type { StoredReader } from "../../mvcc/index.ts";
 import { toLogIndex, toTerm } from "../../raft/index.ts";
-import type { ScanResult, SnapshotSink, StateReader } from "../../replica/index.ts";
+import type { ScanResult, SnapshotSink } from "../../replica/index.ts";
+import { STORAGE_DEFAULTS } from "../options.ts";
 import { WriterClient } from "./client.ts";
 import type { WriterRequest } from "./messages.ts";
 
@@ -26,8 +28,9 @@ const summary = {
 } as never;
 
 /** Returns a reader whose scans finish only when the test resolves `page`. */
-function readerWith(page: Promise<ScanResult>): StateReader {
+function readerWith(page: Promise<ScanResult>): StoredReader {
   return {
+    getCached: () => null,
     getMany: () => [],
     events: () => assert.fail("not used"),
     getAt: () => assert.fail("not asked for"),
@@ -49,10 +52,13 @@ test("installing a snapshot waits while a list request still reads the data that
     for (const task of scheduled.splice(0)) task();
     return sent;
   };
-  const closed: StateReader[] = [];
+  const closed: StoredReader[] = [];
   const list = Promise.withResolvers<ScanResult>();
   const [first, second] = [readerWith(list.promise), readerWith(list.promise)];
   const client = new WriterClient({
+    files: { openDurable: () => assert.fail("not used") },
+    limits: STORAGE_DEFAULTS,
+    monotonicMs: () => 0,
     send: (requests) => sent.push(...requests.map(({ type }) => type)),
     schedule: (task) => scheduled.push(task),
     openReader: (_access, done) => done(second),

@@ -10,7 +10,7 @@ import type {
   KvRecord,
   Revision,
 } from "../../kv/index.ts";
-import { StorageError } from "../../mvcc/index.ts";
+import { StorageError, type StoredReader } from "../../mvcc/index.ts";
 import type {
   EventsResult,
   GetResult,
@@ -21,17 +21,16 @@ import type {
   ScanRequest,
   ScanResult,
   ShardPosition,
-  StateReader,
 } from "../../replica/index.ts";
 
 interface Source {
-  readonly reader: StateReader;
+  readonly reader: StoredReader;
   /** Releases this reader. Called after its last scan has finished. */
-  release: ((reader: StateReader) => void) | null;
+  release: ((reader: StoredReader) => void) | null;
   scans: number;
 }
 
-export class CurrentReader implements StateReader {
+export class CurrentReader implements StoredReader {
   readonly #onDamage: (error: StorageError) => void;
   #source: Source | null = null;
 
@@ -41,6 +40,10 @@ export class CurrentReader implements StateReader {
 
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[] {
     return this.#read((reader) => reader.getMany(keys));
+  }
+
+  getCached(keys: readonly Uint8Array[]): ReturnType<StoredReader["getCached"]> {
+    return this.#read((reader) => reader.getCached(keys));
   }
 
   getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult {
@@ -83,7 +86,7 @@ export class CurrentReader implements StateReader {
     return this.#scan((reader) => reader.scan(request));
   }
 
-  async #scan<T>(scan: (reader: StateReader) => Promise<T>): Promise<T> {
+  async #scan<T>(scan: (reader: StoredReader) => Promise<T>): Promise<T> {
     const source = this.#current;
     source.scans += 1;
     try {
@@ -97,7 +100,7 @@ export class CurrentReader implements StateReader {
   }
 
   /** Sends new reads to `reader`. `release` gets the previous one after its last scan ends. */
-  switchTo(reader: StateReader, release: (before: StateReader) => void): void {
+  switchTo(reader: StoredReader, release: (before: StoredReader) => void): void {
     const before = this.#source;
     this.#source = { reader, release: null, scans: 0 };
     if (before === null) return;
@@ -110,7 +113,7 @@ export class CurrentReader implements StateReader {
     return this.#source;
   }
 
-  #read<T>(read: (reader: StateReader) => T): T {
+  #read<T>(read: (reader: StoredReader) => T): T {
     try {
       return read(this.#current.reader);
     } catch (error) {

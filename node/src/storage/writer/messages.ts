@@ -1,12 +1,12 @@
 /**
  * The messages between the main thread and the writer thread. They are plain values and packed
  * bytes, so that both a message port and a simulated thread can carry them. Responses come in the
- * order of the requests. Appends or applies that were queued together share one response.
+ * order of the requests. Applies that were queued together share one response.
  */
 
 import { fromNumbers, toNumbers } from "../../kv/index.ts";
 import type { ErrorMessage } from "../../mvcc/index.ts";
-import type { HardState, LogIndex, SnapshotMetadata, Term } from "../../raft/index.ts";
+import type { LogIndex, SnapshotMetadata, Term } from "../../raft/index.ts";
 import type {
   Applied,
   HashReport,
@@ -17,6 +17,7 @@ import type {
   StorageExcess,
 } from "../../replica/index.ts";
 import type { EntryBlock } from "../log/entry-block.ts";
+import type { LogTail } from "../log/tail.ts";
 
 /**
  * Command results are packed into one array, five numbers each, because hundreds of small objects
@@ -44,7 +45,10 @@ export function unpackResults(packed: readonly number[]): ProposalResult[] {
 }
 
 export type WriterRequest =
-  | { readonly type: "append"; readonly hardState: HardState | null; readonly block: EntryBlock }
+  /** Reports frames that the main thread has made durable at the log's end. It has no response. */
+  | { readonly type: "appended"; readonly frames: Uint8Array }
+  /** Asks where a frame can be appended. `firstIndex` is null if the frame has no entries. */
+  | { readonly type: "tail"; readonly firstIndex: number | null; readonly payloadBytes: number }
   | { readonly type: "apply"; readonly index: LogIndex }
   | {
       readonly type: "read";
@@ -68,7 +72,7 @@ export type WriterRequest =
   | { readonly type: "close" };
 
 /** The writer thread requests that are never batched: all except appends and applies. */
-export type SingleRequest = Exclude<WriterRequest, { readonly type: "append" | "apply" }>;
+export type SingleRequest = Exclude<WriterRequest, { readonly type: "appended" | "apply" }>;
 
 /** The information that the main thread needs to read the writer thread's state. */
 export interface StateAccess {
@@ -87,15 +91,14 @@ export interface StorageGauges {
 }
 
 export type WriterResponse =
-  | { readonly type: "opened"; readonly recovered: Recovered; readonly access: StateAccess }
-  /** Reports how many of the oldest pending appends are now durable. */
   | {
-      readonly type: "appended";
-      readonly requests: number;
-      readonly entries: number;
-      readonly bytes: number;
-      readonly ms: number;
+      readonly type: "opened";
+      readonly recovered: Recovered;
+      readonly access: StateAccess;
+      /** The memory of the `IdempotencyFilter`. */
+      readonly filter: SharedArrayBuffer;
     }
+  | { readonly type: "tail"; readonly tail: LogTail }
   /** Reports how many of the oldest pending applies are now done. */
   | {
       readonly type: "applied";

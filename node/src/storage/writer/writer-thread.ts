@@ -1,7 +1,7 @@
 /**
- * The entry of the writer thread, which makes all changes to the log and the state of a node, so
- * that a sync never blocks the event loop that serves clients. It takes all requests that have
- * arrived before it works, so that those that waited together share one sync.
+ * The entry of the writer thread, which writes a node's state and manages its log files, so that
+ * the disk never blocks the event loop that serves clients. It takes all requests that have arrived
+ * before it works, so that applies that waited together share one batch.
  */
 import { randomBytes } from "node:crypto";
 import {
@@ -18,8 +18,7 @@ import { RocksDirectories } from "../engine/rocksdb-directories.ts";
 import { realFiles } from "../files.ts";
 import { LogAndState } from "../log-and-state.ts";
 import type { StorageOptions } from "../options.ts";
-import type { StateAccess, WriterResponse } from "./messages.ts";
-import { decodeRequest, ResponseCodec, type WireRequest } from "./wire.ts";
+import type { StateAccess, WriterRequest, WriterResponse } from "./messages.ts";
 import { Writer } from "./writer.ts";
 
 /** The startup data that the main thread passes to the writer thread. */
@@ -35,11 +34,9 @@ const port = parentPort;
 // Only the main thread starts this file, and it always passes a WriterThreadSetup.
 const setup: WriterThreadSetup = workerData;
 
-const codec = new ResponseCodec();
-
 function respond(message: WriterResponse): void {
   const owned = ownedResponse(message);
-  port.postMessage(codec.encode(owned), buffersOf(owned));
+  port.postMessage(owned, buffersOf(owned));
 }
 
 /** Copies a response's chunk, which may be a view of a pooled buffer that can't be transferred. */
@@ -79,7 +76,7 @@ function fail(error: unknown): void {
 }
 
 function serve(data: LogAndState): void {
-  const started = new Writer(data, setup.options, {
+  const started = new Writer(data, {
     respond,
     access,
     monotonicMs: () => performance.now(),
@@ -87,12 +84,12 @@ function serve(data: LogAndState): void {
     onError: () => undefined,
   });
   writer = started;
-  port.on("message", (first: readonly WireRequest[]) => {
-    started.enqueue(first.map(decodeRequest));
+  port.on("message", (first: readonly WriterRequest[]) => {
+    started.enqueue(first);
     for (;;) {
       const next = receiveMessageOnPort(port);
       if (next === undefined) break;
-      started.enqueue(next.message.map(decodeRequest));
+      started.enqueue(next.message);
     }
     started.run();
   });

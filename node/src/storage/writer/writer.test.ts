@@ -53,10 +53,10 @@ describe("the order in which the storage writer appends and applies log entries"
       { append: putEntries(13, 14, { term: 2 }) },
       { apply: 9 },
     ]);
-    assert.deepEqual(order, ["applied 9", "applied 9", "durable 12", "durable 14"]);
+    assert.deepEqual(order, ["applied 6", "applied 9", "durable 12", "durable 14"]);
   });
 
-  it("no entry is applied before it's durable on this node", () => {
+  it("the writer thread applies no entry before it's durable on this node", () => {
     const { test } = started();
     const order = orderOf(test, [
       { append: putEntries(10, 12, { term: 2 }) },
@@ -65,7 +65,7 @@ describe("the order in which the storage writer appends and applies log entries"
       { append: putEntries(13, 14, { term: 2 }) },
       { apply: 14 },
     ]);
-    assert.deepEqual(order, ["applied 6", "durable 12", "durable 14", "applied 14", "applied 14"]);
+    assert.deepEqual(order, ["applied 6", "durable 12", "durable 14", "applied 11", "applied 14"]);
   });
 
   it("a log entry that a queued append is about to overwrite is never applied", () => {

@@ -9,7 +9,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../../src/raft/index.ts";
-import { packEntries, unpackEntries } from "../../../src/storage/log/entry-block.ts";
+import { unpackEntries } from "../../../src/storage/log/entry-block.ts";
 import { type LogOptions, SegmentedLog } from "../../../src/storage/log/log.ts";
 import { SimulatedFiles } from "../simulated-files.ts";
 
@@ -74,9 +74,7 @@ export function reopen(test: TestLog): SegmentedLog {
 }
 
 export function put(log: SegmentedLog, list: readonly Entry[], term = 0): void {
-  log.append(term === 0 ? null : { currentTerm: toTerm(term), votedFor: null }, [
-    packEntries(list),
-  ]);
+  log.append(term === 0 ? null : { currentTerm: toTerm(term), votedFor: null }, list);
 }
 
 export function readAll(log: SegmentedLog): Entry[] {

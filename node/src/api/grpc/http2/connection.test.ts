@@ -382,3 +382,21 @@ test("a draining connection ignores new requests and finishes the others", async
   await client.send();
   assert.deepEqual([client.ofType(frameTypes.headers).length, client.state], [1, "ended"]);
 });
+
+test("grpc-go's bandwidth ping is acknowledged late on a quiet connection, and at once around a large response", async () => {
+  const client = await RawClient.connect();
+  const estimate = framesOf(frameTypes.ping)(0, Buffer.of(2, 4, 16, 16, 9, 14, 7, 7));
+  const acknowledged = (): number => client.ofType(frameTypes.ping).length;
+  await client.send(frames.request(1), estimate);
+  assert.equal(acknowledged(), 0);
+  await client.send(frames.ping());
+  assert.equal(acknowledged(), 1, "other pings don't wait");
+  await client.wait(1);
+  assert.equal(acknowledged(), 2);
+  await client.send(estimate);
+  client.streams[0]?.write(Buffer.alloc(60_000));
+  await client.send();
+  assert.equal(acknowledged(), 3);
+  await client.send(estimate);
+  assert.equal(acknowledged(), 4);
+});

@@ -66,8 +66,9 @@ test("small watch events are sent in one chunk, and a read error doesn't lose th
   assert.match(pieces.at(-1) ?? "", /event: error\ndata: .*"INTERNAL"/);
 });
 
-test("a change is read once for all who watch it", async (t) => {
+test("a change that isn't in memory is read once for all who watch it", async (t) => {
   await using api = await makeApi();
+  api.node.memory.usesOverlay = false;
   const address = await api.server.listen("127.0.0.1:0");
   const reads = t.mock.method(api.node.memory.reader, "getAt").mock;
   const options = { headers: { authorization: api.bearer() } };

@@ -2,6 +2,7 @@
  * `GET /v1/watch`: encodes a watch as Server-Sent Events, one event for each revision.
  * service/watch/stream.ts decides what is sent, and when.
  */
+
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import {
   headers,
@@ -13,6 +14,7 @@ import Type from "typebox";
 import {
   type AdmittedCall,
   ApiError,
+  type AppliedEvent,
   type Change,
   type EventBatch,
   type KeyRange,
@@ -98,17 +100,19 @@ async function encodeChange(
 ): Promise<string> {
   const current = await change.current();
   const previous = withPrevious ? await change.previous() : null;
-  return await queue.run(() => {
-    const item: Partial<ListItem> =
-      current === null ? keyToJson(change.key) : toItem(current, false);
-    const document: WatchedChange = {
-      type: change.type,
-      ...item,
-      ...(change.created ? { created: true } : {}),
-      ...(previous === null ? {} : { previous: toItem(previous, false) }),
-    };
-    return JSON.stringify(document);
-  });
+  const { type, key, revision, created } = change;
+  return await queue.run(() => toJson({ type, key, revision, created, current, previous }));
+}
+
+function toJson({ type, key, created, current, previous }: AppliedEvent): string {
+  const item: Partial<ListItem> = current === null ? keyToJson(key) : toItem(current, false);
+  const document: WatchedChange = {
+    type,
+    ...item,
+    ...(created ? { created: true } : {}),
+    ...(previous === null ? {} : { previous: toItem(previous, false) }),
+  };
+  return JSON.stringify(document);
 }
 
 /** Encodes a change once for all of its watches, even if they request it during the encoding. */
@@ -163,7 +167,11 @@ const plainTexts = new TextCache(false);
 const textsWithPrevious = new TextCache(true);
 
 /** Encodes a batch, which may split an event. Clients never dispatch an incomplete event. */
-function encodeBatch(batch: EventBatch<string>): string {
+function encodeBatch(
+  batch: Omit<EventBatch<string>, "changes" | "revision"> & {
+    readonly changes: readonly { readonly revision: number }[];
+  },
+): string {
   const { events, changes, first } = batch;
   let piece = "";
   let isInEvent = batch.isContinued;
@@ -192,6 +200,12 @@ function encoderOf(
       const text = await texts.get(change, sends);
       events.push(text);
       return text.length + FRAMING_CHARS;
+    },
+    withPrevious: query.previous === true,
+    encodeApplied: (changes) => {
+      const events = changes.map(toJson);
+      const text = encodeBatch({ events, changes, first: 0, isContinued: false, isPartial: false });
+      return { bytes: text.length, send: () => write(text) };
     },
     // Start with a progress event, so that a client can resume even before the first change.
     sendCreated: () => write(progressOf((watch.start ?? watch.from) - 1)),
