@@ -90,7 +90,7 @@ try {
   for (const part of chosen) {
     const made = await report(part, context);
     if (!flags.write) continue;
-    if (made.chart !== undefined) publishChart(made.chart);
+    for (const [name, svg] of Object.entries(made.charts ?? {})) publishChart(name, svg);
     publish(part.name, `<!-- commit ${commit} -->\n\nMeasured on ${when}.\n\n${made.text}`);
   }
   if (flags.write) publish("settings", settings(etcd));

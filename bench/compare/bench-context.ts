@@ -24,8 +24,8 @@ export interface BenchContext {
 export interface PartReport {
   /** The benchmark's description and result tables, in Markdown. */
   readonly text: string;
-  /** A chart of the results, as SVG. */
-  readonly chart?: string;
+  /** Charts of the results, as SVG, by file name. */
+  readonly charts?: Readonly<Record<string, string>>;
 }
 
 export interface Part {

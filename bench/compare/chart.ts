@@ -1,4 +1,4 @@
-/** Draws an SVG bar chart of KVCluster's request rates relative to etcd's. */
+/** Draws an SVG bar chart of KVCluster's measurements relative to etcd's. */
 
 export interface Bar {
   readonly title: string;
@@ -10,13 +10,14 @@ const BARS_AT = 280;
 const TOP = 56;
 const ROW = 28;
 
-export function ratioChart(bars: readonly Bar[]): string {
+/** @param better whether a bar is highlighted if it's longer or shorter than etcd's */
+export function ratioChart(heading: string, bars: readonly Bar[], better: "more" | "less"): string {
   const scale = (WIDTH - BARS_AT - 70) / Math.max(1, ...bars.map(({ ratio }) => ratio));
   const bottom = TOP + ROW * bars.length;
   const etcdAt = Math.round(BARS_AT + scale);
   const rows = bars.flatMap(({ title, ratio }, at) => {
     const [y, width] = [TOP + ROW * at, Math.round(ratio * scale)];
-    const fill = ratio >= 1 ? "#2563eb" : "#94a3b8";
+    const fill = (better === "more" ? ratio >= 1 : ratio <= 1) ? "#2563eb" : "#94a3b8";
     const labelAt = Math.max(BARS_AT + width, etcdAt) + 6;
     return [
       `<text x="${BARS_AT - 10}" y="${y + 15}" text-anchor="end">${title}</text>`,
@@ -24,7 +25,6 @@ export function ratioChart(bars: readonly Bar[]): string {
       `<text x="${labelAt}" y="${y + 15}">${ratio.toFixed(2)} ×</text>`,
     ];
   });
-  const heading = "Requests per second, relative to etcd";
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${bottom + 8}"`,
     `viewBox="0 0 ${WIDTH} ${bottom + 8}" font-family="sans-serif" font-size="13" fill="#0f172a">`,

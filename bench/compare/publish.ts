@@ -9,8 +9,8 @@ function documentOf(name: string): string {
   return `${DOCS}${name === "go" ? "" : "reports/"}benchmarks.md`;
 }
 
-export function publishChart(svg: string): void {
-  writeFileSync(`${DOCS}images/benchmark.svg`, svg);
+export function publishChart(name: string, svg: string): void {
+  writeFileSync(`${DOCS}images/${name}.svg`, svg);
 }
 
 /** Returns the command that writes a section of the benchmark docs. */

@@ -28,7 +28,9 @@ var order struct {
 	Endpoints                   []string
 	InFlight, ValueBytes, Keys  int
 	KeysPerDirectory, LeaderPid int
+	Pids                        []int
 	WarmUpSeconds, Seconds      float64
+	PerSecond                   float64
 }
 
 const watches, pageKeys, batchKeys = 1000, 500, 128
@@ -90,6 +92,11 @@ func overGRPC(load, value string) operation {
 			must(client.Put(ctx, anyKey(), value))
 			list(client)
 		}
+	case "stream":
+		return func(int) {
+			must(client.Put(ctx, anyKey(), value))
+			stream(client)
+		}
 	case "watch":
 		return watch(client, value)
 	}
@@ -138,6 +145,18 @@ func list(client *etcd.Client) {
 			revision = page.Header.Revision
 		}
 		from, read = string(page.Kvs[len(page.Kvs)-1].Key)+"\x00", read+len(page.Kvs)
+	}
+}
+
+// stream reads all keys with one RangeStream call, as Kubernetes 1.37 fills its caches.
+func stream(client *etcd.Client) {
+	read := 0
+	for chunk := range must(client.GetStream(ctx, prefix(), etcd.WithPrefix())) {
+		check(chunk.Err())
+		read += len(chunk.Kvs)
+	}
+	if read != order.Keys {
+		log.Fatalf("a stream had %d of %d keys", read, order.Keys)
 	}
 }
 
@@ -218,6 +237,7 @@ func main() {
 		"failover": func(string) { failover() },
 		"flood":    flood,
 		"quiet":    func(string) { quiet() },
+		"steady":   func(string) { steady() },
 		"users":    func(string) { enableUsers() },
 	}[api]; found {
 		run(load)

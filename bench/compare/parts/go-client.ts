@@ -24,6 +24,7 @@ import { inRounds } from "../rounds.ts";
 import { cpuSeconds, PORT_OFFSET, type RunningSystem, residentBytes } from "../running-system.ts";
 import { table } from "../table.ts";
 import { createTlsFiles } from "../tls-files.ts";
+import { measureSteady } from "./steady.ts";
 
 const execute = promisify(execFile);
 
@@ -40,6 +41,8 @@ export interface Load {
   readonly timeoutMs?: number;
   /** If set, keys are named as in the large-store test, with this many under each prefix. */
   readonly keysPerDirectory?: number;
+  /** The fixed rate of the load `steady`. Without it, that load sends one update at a time. */
+  readonly perSecond?: number;
   /** The process that the load `failover` kills. */
   readonly leaderPid?: number;
 }
@@ -75,12 +78,14 @@ export async function runLoad(
 ): Promise<Result> {
   const { system, token, caFile } = on.target;
   const load = system === "etcd" ? requested.load.replace("http", "grpc") : requested.load;
-  const endpoints = /^(grpc|contend|failover)/.test(load) ? on.etcdEndpoints : on.target.endpoints;
-  const order = JSON.stringify({ ...requested, load, endpoints, token });
+  const endpoints = /^(grpc|contend|failover|steady)/.test(load)
+    ? on.etcdEndpoints
+    : on.target.endpoints;
+  const order = JSON.stringify({ ...requested, load, endpoints, token, pids: on.pids() });
   const before = cpuSeconds(on.pids());
   const options = { env: { SSL_CERT_FILE: caFile }, timeout: requested.timeoutMs ?? LOAD_MS_MAX };
   const result = JSON.parse((await execute(programOf(context), [order], options)).stdout);
-  return { ...result, cpuMicros: ((cpuSeconds(on.pids()) - before) * 1e6) / result.operations };
+  return { cpuMicros: ((cpuSeconds(on.pids()) - before) * 1e6) / result.operations, ...result };
 }
 
 /** Writes the keys of the benchmarks `million` and `restore`, in transactions of 128 puts. */
@@ -103,10 +108,12 @@ export const clientRows: readonly Row[] = [
   { ...small, title: "Linearizable gets", load: "grpc get" },
   { ...object, title: "Update transactions, 2 KiB", load: "grpc update", inFlight: 256 },
   { ...object, title: "Lists of 10,000 values of 2 KiB", load: "grpc list" },
+  { ...object, title: "The same list with RangeStream", load: "grpc stream" },
   { ...small, title: "One put at a time", load: "grpc put", inFlight: 1 },
   { ...small, title: "Transactions of 128 puts", load: "grpc batch", inFlight: 16 },
   { title: "Puts of 4 KiB", load: "grpc put", inFlight: 64, valueBytes: 4096 },
   { ...small, title: "One put to 1,000 watchers", load: "grpc watch", inFlight: 1 },
+  { ...small, title: "10 clients pass a lock on", load: "contend mutex", inFlight: 10 },
   { ...small, title: "Puts, our HTTP API", load: "http put" },
   { ...small, title: "Gets, our HTTP API", load: "http get" },
 ];
@@ -147,6 +154,8 @@ async function runOnBoth(
 }
 
 async function measureClients(context: BenchContext, both: Both<RunningSystem>) {
+  const steady = await measureSteady(context, both, (on, load) => runLoad(context, on, load));
+  context.say(steady.text);
   const fill = { ...small, load: "grpc fill", keys: KEYS };
   for (const { valueBytes } of [small, object])
     await runOnBoth(context, both, { ...fill, valueBytes });
@@ -155,7 +164,7 @@ async function measureClients(context: BenchContext, both: Both<RunningSystem>) 
   const rows: Measured[] = [];
   for (const row of clientRows) rows.push(await compare(context, both, row));
   const resident = systemsOf(both).map(({ pids }) => mebibytes(Math.max(...residentBytes(pids()))));
-  return { rows, resident };
+  return { steady, rows, resident };
 }
 
 async function measureApiServers(context: BenchContext): Promise<Measured> {
@@ -199,19 +208,23 @@ function cellsOf(row: Measured): string[] {
     `${row.inFlight}`,
     `**${showRatio(ratio)}**`,
     pair(({ perSecond }) => (perSecond < 100 ? perSecond.toFixed(1) : rate(perSecond))),
-    pair(({ p99 }) => milliseconds(p99)),
+    row.load.startsWith("contend") ? "–" : pair(({ p99 }) => milliseconds(p99)),
     pair(({ cpuMicros }) => rate(cpuMicros)),
   ];
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  const { rows, resident } = await withBoth(context, (both) => measureClients(context, both));
+  const { steady, rows, resident } = await withBoth(context, (both) =>
+    measureClients(context, both),
+  );
   rows.push(await measureApiServers(context));
   const [ours, etcd = "–"] = resident;
   const memory = `Afterwards, a node has up to ${ours} MiB resident (${etcd}).`;
-  const text = `${table(HEAD, rows.map(cellsOf))}\n\netcd's numbers are in parentheses. ${memory}`;
+  const rates = table(HEAD, rows.map(cellsOf));
+  const text = `${steady.text}\n\n${rates}\n\netcd's numbers are in parentheses. ${memory}`;
   const bars = rows.map((row) => ({ title: row.title, ratio: ratioOf(row, rateOf) ?? 0 }));
-  return { text, chart: ratioChart(bars) };
+  const benchmark = ratioChart("Requests per second, relative to etcd", bars, "more");
+  return { text, charts: { steady: steady.chart, benchmark } };
 }
 
 export const goClientPart: Part = { name: "go", title: "Go clients and Kubernetes", run };
