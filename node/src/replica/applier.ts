@@ -25,6 +25,8 @@ export class Applier {
   #wanted: LogIndex;
   #inFlight = 0;
   #entriesApplied = 0;
+  /** When `stalledMs` first found the current apply unfinished. */
+  #waitingSinceMs: number | null = null;
 
   constructor(summary: StateSummary, options: ApplierOptions) {
     this.#options = options;
@@ -39,6 +41,13 @@ export class Applier {
   }
   get entriesApplied(): number {
     return this.#entriesApplied;
+  }
+
+  /** Returns how long an apply has been in flight without any completing. Call it periodically. */
+  stalledMs(nowMs: number): number {
+    if (this.#inFlight === 0) return 0;
+    this.#waitingSinceMs ??= nowMs;
+    return nowMs - this.#waitingSinceMs;
   }
 
   request(commitIndex: LogIndex): void {
@@ -64,6 +73,7 @@ export class Applier {
 
   #completed(applied: Applied): void {
     this.#inFlight -= 1;
+    this.#waitingSinceMs = null;
     this.#entriesApplied += applied.summary.appliedIndex - this.#summary.appliedIndex;
     this.#summary = applied.summary;
     this.#options.applied(applied);

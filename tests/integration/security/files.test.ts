@@ -102,7 +102,7 @@ test(
       node.start();
       t.after(() => node.destroy());
       assert.deepEqual(await node.ends(), { code: 2, signal: null }, node.logTail());
-      assert.match(node.log(), /kvcluster-files-\w+\/(open|pipe|of-the-group)/);
+      assert.match(node.log(), /kvcluster-tmp-\w+\/(open|pipe|of-the-group)/);
       assert.doesNotMatch(node.log(), /correct-horse/);
     });
     await Promise.all(running);

@@ -225,8 +225,10 @@ export class Transactions {
   }
 
   #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
-    // A stored result must be a transaction's, and shards route a transaction by rules of its own.
-    const isPlain = caller.idempotency === undefined && !this.#gate.isSharded;
+    // A stored result and an audit entry must be a transaction's, and shards route a transaction by
+    // rules of their own.
+    const { isSharded, isAudited } = this.#gate;
+    const isPlain = caller.idempotency === undefined && !isSharded && !isAudited;
     const put = isPlain && this.#options.tasks.hasTime ? toConditionalPut(request) : null;
     return put === null || commandBytes(put) > this.#options.limits.bodyBytesMax / 4
       ? this.#runAny(caller, request, responder)
