@@ -28,7 +28,7 @@ const metrics = [
   { title: "p99, ms", name: "p99", show: milliseconds },
 ] as const;
 
-type Result = Readonly<Record<(typeof metrics)[number]["name"], number>>;
+type Result = Readonly<Record<"cpuMicros" | "p50" | "p99", number>>;
 
 /** Measures the steady load. @returns a Markdown table with each metric's median, and a chart */
 export async function measureSteady(
