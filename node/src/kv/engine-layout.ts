@@ -113,7 +113,7 @@ export function valueKey(key: Uint8Array, revision: Revision): Uint8Array {
   const bytes = new Uint8Array(1 + REVISION_BYTES + key.length);
   bytes[0] = TAG_VALUE;
   writeU64(word.view, 0, revision);
-  for (let at = 0; at < REVISION_BYTES; at += 1) bytes[1 + at] = word.bytes[at] as number;
+  for (let at = 0; at < REVISION_BYTES; at += 1) bytes[1 + at] = word.view.getUint8(at);
   bytes.set(key, 1 + REVISION_BYTES);
   return bytes;
 }

@@ -148,6 +148,8 @@ export interface ReplicaStatus {
    * applied entries, which aren't synced, and the node can't tell how many it had applied.
    */
   readonly isRecovering: boolean;
+  /** How many ms the oldest unfinished write or read of the Raft log has been waiting. */
+  readonly logStalledMs: number;
   /** Whether a corruption check found that this node's state differs from the majority's. */
   readonly corrupt: boolean;
   /** Whether a committed configuration has removed this node. */

@@ -37,6 +37,17 @@ test("the applier asks storage to apply each commit index at most once, and limi
   assert.deepEqual(asked, [11, 12, 13, 14, 16]);
 });
 
+test("the applier counts as stalled only while no pending apply completes", () => {
+  const { applier, complete } = createApplier();
+  assert.equal(applier.stalledMs(0), 0);
+  for (const index of [11, 12]) applier.request(at(index));
+  assert.deepEqual([applier.stalledMs(100), applier.stalledMs(5100)], [0, 5000]);
+  complete(11);
+  assert.deepEqual([applier.stalledMs(5200), applier.stalledMs(5300)], [0, 100]);
+  complete(12);
+  assert.equal(applier.stalledMs(9000), 0);
+});
+
 test("the applied index and the count of applied entries advance only once storage has finished applying", () => {
   const { applier, applied, complete } = createApplier();
   applier.request(at(12));

@@ -23,7 +23,7 @@ function createBench() {
   const world = {
     nowMs: 0,
     role: "leader",
-    oldestWriteMs: 0,
+    stalledMs: 0,
     handOvers: 0,
     hasSpace: true,
     isInstalling: false,
@@ -61,7 +61,7 @@ function createBench() {
         configuration,
       }) as never as RaftStatus,
     state: () => world.state,
-    oldestWriteMs: () => world.oldestWriteMs,
+    stalledMs: () => world.stalledMs,
     snapshotInFlight: () => null,
     isInstalling: () => world.isInstalling,
     compacted: () => {},
@@ -149,15 +149,15 @@ test("a leader compacts a history that has too many bytes, even within the revis
 test("a leader with a stalled disk transfers its leadership, but a follower does nothing", () => {
   const { world, housekeeping } = createBench();
   world.nowMs = 50;
-  world.oldestWriteMs = 49;
+  world.stalledMs = 49;
   housekeeping.tick();
   assert.equal(world.handOvers, 0);
-  world.oldestWriteMs = 50;
+  world.stalledMs = 50;
   housekeeping.tick();
   assert.equal(world.handOvers, 1);
   const other = createBench();
   other.world.role = "follower";
-  Object.assign(other.world, { nowMs: 1000, oldestWriteMs: 1000, state: checkpointAt(64) });
+  Object.assign(other.world, { nowMs: 1000, stalledMs: 1000, state: checkpointAt(64) });
   other.housekeeping.tick();
   assert.equal(other.world.handOvers, 0);
   assert.deepEqual(other.world.proposed, []);

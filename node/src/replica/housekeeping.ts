@@ -29,8 +29,8 @@ export interface HousekeepingOptions extends HashCheckOptions {
   /** Reports whether the disk has space. It's false while the disk is almost full. */
   hasSpace(): boolean;
   state(): StateSummary;
-  /** Returns how many ms the oldest unfinished Raft log write has been waiting for the disk. */
-  oldestWriteMs(): number;
+  /** Returns how many ms the oldest unfinished log write, log read or apply has been waiting. */
+  stalledMs(): number;
   archivedIndex?(): number | undefined;
   snapshotInFlight(): LogIndex | null;
   /** Reports whether storage is installing a snapshot, which may replace the Raft log. */
@@ -207,7 +207,7 @@ export class Housekeeping {
 
   /** Transfers leadership if the disk stalls, since a leader that can't write delays everyone. */
   #transferIfDiskStalls(nowMs: number): void {
-    if (this.#options.oldestWriteMs() < this.#limits.diskStallMs) return;
+    if (this.#options.stalledMs() < this.#limits.diskStallMs) return;
     this.#handOver.begin(nowMs, this.#options.handOver());
   }
 }

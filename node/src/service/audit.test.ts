@@ -15,9 +15,11 @@ import {
   PutResponse,
   RangeRequest,
   RangeResponse,
+  TxnRequest,
+  TxnResponse,
 } from "@kvcluster/protocol/etcd";
 import { makeEtcd } from "../../testing/api/grpc/etcd.ts";
-import { deleteOf, putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
+import { changedAt, deleteOf, putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
 import { makeApi, type TestApi } from "../../testing/api/http/api.ts";
 import { type Entry, requestsIn } from "../../testing/auth/audit-log.ts";
 import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
@@ -91,6 +93,17 @@ test("writes over HTTP are recorded in the audit log", async () => {
       outcome: "OK",
     },
   ]);
+});
+
+test("Kubernetes' transaction is recorded as a transaction, not as a put", async () => {
+  const entries = await auditOf(makeEtcd, async (etcd) => {
+    await etcd.ask(etcd.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse]), {
+      compare: [changedAt("a", 0n)],
+      success: [{ request: { $case: "requestPut", value: putOf("a", VALUE) } }],
+      failure: [],
+    });
+  });
+  assert.deepEqual(shortened(entries), ["transaction OK"]);
 });
 
 test("the audit log records long keys in full for a successful batch, but truncates them for a rejected batch", async () => {

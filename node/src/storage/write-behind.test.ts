@@ -40,9 +40,9 @@ import type { Applied, StateReader } from "../replica/index.ts";
 const COUNTED_PREFIXES = [Uint8Array.of(0x61), Uint8Array.of(0)];
 const HOUR_US = 3600e6;
 
-function appendLater(test: TestStorage, entries: readonly Entry[], done = (): void => {}): void {
+function appendLater(test: TestStorage, entries: readonly Entry[]): void {
   const hardState = { currentTerm: (entries.at(-1) as Entry).term, votedFor: null };
-  test.storage.append({ hardState, entries }, done);
+  test.storage.append({ hardState, entries }, () => {});
 }
 
 /** Applies entries, and runs the simulated threads only until their results are there. */
@@ -69,7 +69,7 @@ function eventsFrom(reader: StateReader, start: EventPosition, bytesMax: number)
 
 /** One seeded run, in which the test plays a leader whose entries are all committed. */
 class Run {
-  readonly counts = { inOverlay: 0, handedOver: 0, readsAhead: 0, lostByCuts: 0 };
+  readonly counts = { inOverlay: 0, handedOver: 0, replayedAfterCuts: 0 };
   readonly #draw: Draw;
   readonly #disk: SimulatedDisk;
   readonly #log: Entry[] = [putEntry(1)];
@@ -77,7 +77,6 @@ class Run {
   readonly #state = StateMachine.open(this.#engine);
   readonly #expected = new EngineReader(this.#engine);
   #test: TestStorage;
-  #durableIndex = 1;
 
   constructor(seed: number) {
     this.#draw = drawFrom(seededRandom(seed));
@@ -103,11 +102,10 @@ class Run {
     const delayUs = (): number => (this.#draw(10) === 0 ? 50_000 : this.#draw(1000));
     const test = openOn(this.#disk, { workUs: delayUs, syncUs: delayUs });
     const { restore, summary } = test.recovered;
-    assert.ok(restore.lastIndex >= this.#durableIndex, "a durable entry is lost");
+    assert.equal(restore.lastIndex, this.#log.length, "the log lacks an entry that was applied");
     assert.ok(summary.appliedIndex <= restore.lastIndex, "the state is ahead of the log");
-    this.counts.lostByCuts += this.#log.length - restore.lastIndex;
+    this.counts.replayedAfterCuts += restore.lastIndex - summary.appliedIndex;
     test.meter.countUsage(COUNTED_PREFIXES);
-    if (restore.lastIndex < this.#log.length) appendLater(test, this.#log.slice(restore.lastIndex));
     assertSame(apply(test, this.#log.length)?.summary, this.#state.summary, "after a start");
     return test;
   }
@@ -142,9 +140,7 @@ class Run {
         : commandEntry(first + at, this.#drawCommand(), draw(4) === 0 ? 1 : ORIGIN),
     );
     const last = this.#log.push(...entries);
-    appendLater(this.#test, entries, () => {
-      this.#durableIndex = last;
-    });
+    appendLater(this.#test, entries);
     const { changes, ...applied } = applyNow(this.#test, last);
     const { summary, proposalResults, leases, divergence } = this.#state.apply(entries, ORIGIN);
     assertSame(applied, { summary, proposalResults, leases, divergence }, `entry ${last}`);
@@ -193,7 +189,6 @@ class Run {
       bytes: stats[at * USAGE_STATS + 1],
     }));
     assertSame(this.#test.meter.usage, usage, `usage after entry ${this.#log.length}`);
-    if (this.#durableIndex < this.#log.length) this.counts.readsAhead += 1;
   }
 
   /** Scans a range, while the writer thread goes on and more entries may be applied. */
@@ -253,48 +248,53 @@ describe("the overlay of entries that the writer thread hasn't applied yet", () 
     for (let steps = 0, isOver = false; !isOver; steps += 1) {
       for (let seed = 1; seed <= 8; seed += 1) {
         const disk = newDisk(100 * steps + seed);
-        // The log is slower than the flush timer, so that the flush must wait for it.
-        const test = openOn(disk, { syncUs: () => 3000 * SIMULATED_STORAGE.overlay.flushMs });
+        const test = openOn(disk, { syncUs: () => 100 });
         append(test, history.slice(1, 3));
         apply(test, 3);
-        let durable = 3;
         for (const entry of history.slice(3)) {
-          appendLater(test, [entry], () => {
-            durable = entry.index;
-          });
+          appendLater(test, [entry]);
           assert.ok(applyNow(test, entry.index).changes !== undefined);
         }
         for (let step = 0; step < steps; step += 1) isOver = !test.runtime.step();
         test.kill();
         disk.crash();
         const { restore, summary } = openOn(disk).recovered;
-        assert.ok(restore.lastIndex >= durable && summary.appliedIndex <= restore.lastIndex);
+        assert.ok(restore.lastIndex === 9 && summary.appliedIndex <= 9);
         assert.equal(summary.hash, hashAfter(history, summary.appliedIndex));
-        outcomes.add(`log ${restore.lastIndex === 9}, state ${summary.appliedIndex === 9}`);
+        outcomes.add(summary.appliedIndex === 9 ? "flushed" : "not flushed");
       }
     }
-    assert.equal(outcomes.size, 3, [...outcomes].join("; "));
+    assert.equal(outcomes.size, 2, [...outcomes].join("; "));
   });
 
-  for (const part of ["workUs", "syncUs"] as const) {
-    const hung = part === "workUs" ? "the writer thread" : "the log";
-    it(`writes and reads continue while ${hung} hangs, until the overlay's memory is full`, () => {
-      let isHung = false;
-      const test = openOn(newDisk(1), { [part]: () => (isHung ? HOUR_US : 100) });
-      append(test, [putEntry(2)]);
-      apply(test, 2);
-      isHung = true;
-      const value = "v".repeat(1000);
-      let index = 2;
-      while (test.runtime.monotonicMs() < HOUR_US / 1000) {
-        index += 1;
-        const entry = { ...commandEntry(index, put("key", value + index)), term: putEntry(2).term };
-        appendLater(test, [entry]);
-        applyNow(test, index);
-        assertSame(test.storage.reader.getMany([bytesOf("key")])[0]?.value, bytesOf(value + index));
-      }
-      const share = (index * value.length) / SIMULATED_STORAGE.overlay.bytesMax;
-      assert.ok(share > 0.5 && share < 1, `${index} writes were applied`);
-    });
-  }
+  it("an entry isn't applied before the local log has it, even if it's committed", () => {
+    const test = openOn(newDisk(1), { syncUs: () => HOUR_US });
+    append(test, [putEntry(2)]);
+    apply(test, 2);
+    const startMs = test.runtime.monotonicMs();
+    appendLater(test, [putEntry(3)]);
+    applyNow(test, 3);
+    assert.ok(test.runtime.monotonicMs() - startMs >= HOUR_US / 1000);
+  });
+
+  it("writes and reads continue while the writer thread hangs, until the overlay's memory is full", () => {
+    let isHung = false;
+    // Only the writer thread can start a log segment, so this test's entries must fit in one.
+    const options = { ...SIMULATED_STORAGE, segmentBytes: 2 ** 20 };
+    const test = openOn(newDisk(1), { workUs: () => (isHung ? HOUR_US : 100) }, options);
+    append(test, [putEntry(2)]);
+    apply(test, 2);
+    isHung = true;
+    const value = "v".repeat(1000);
+    let index = 2;
+    while (test.runtime.monotonicMs() < HOUR_US / 1000) {
+      index += 1;
+      const entry = { ...commandEntry(index, put("key", value + index)), term: putEntry(2).term };
+      appendLater(test, [entry]);
+      applyNow(test, index);
+      assertSame(test.storage.reader.getMany([bytesOf("key")])[0]?.value, bytesOf(value + index));
+    }
+    const share = (index * value.length) / SIMULATED_STORAGE.overlay.bytesMax;
+    assert.ok(share > 0.5 && share < 1, `${index} writes were applied`);
+  });
 });

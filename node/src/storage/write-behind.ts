@@ -6,8 +6,8 @@
  * thread applies them to the engine later, many at a time. All other entries are handed over to the
  * writer thread at once, after it has caught up with the overlay.
  *
- * The writer thread applies only durable entries, so the engine is never ahead of the local log.
- * The overlay may be: a committed entry is durable on a majority.
+ * Both apply only entries that are durable in the local log. So a node that restarts can tell from
+ * its log whether its state may be older than what it served before.
  */
 import { hasPrefix, valueBytes } from "../kv/index.ts";
 import {
@@ -106,12 +106,16 @@ export class WriteBehind implements Storage, UsageMeter {
       if (kept.length + entries.length > KEPT_ENTRIES_MAX) this.#entries = [];
       else kept.push(...entries);
     }
-    this.#client.append(write, done);
+    this.#client.append(write, () => {
+      done();
+      if (this.#steps.length > 0) this.#schedule();
+    });
   }
 
   apply(index: LogIndex, done: (applied: Applied) => void): void {
     let isDeclined = false;
     this.#enqueue(() => {
+      if (!this.#client.isDurable(index)) return false;
       const applied = isDeclined ? null : this.#applyHere(index);
       if (applied !== null) {
         done(applied);

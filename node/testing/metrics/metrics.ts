@@ -95,6 +95,7 @@ export const leaderStatus: ReplicaStatus = {
   ready: true,
   notReadyReason: "",
   isRecovering: false,
+  logStalledMs: 0,
   corrupt: false,
   removed: false,
   pendingChanges: [],

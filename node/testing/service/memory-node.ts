@@ -173,6 +173,7 @@ export class MemoryReplica implements ReplicaService {
       ready: this.ready,
       notReadyReason: this.ready ? "" : "no linearizable read has succeeded yet",
       isRecovering: this.isRecovering,
+      logStalledMs: 0,
       corrupt: false,
       removed: false,
       pendingChanges: [],

@@ -1,4 +1,5 @@
 /** Commands, a manual clock and simulated stores for the storage tests. */
+
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { type Command, encodeCommand } from "../../src/kv/index.ts";
@@ -15,9 +16,10 @@ import {
   toTerm,
 } from "../../src/raft/index.ts";
 import type { Applied, SnapshotSink, Storage } from "../../src/replica/index.ts";
+import type { StorageOptions } from "../../src/storage/options.ts";
 import type { BootstrapRequest } from "../../src/storage/data-dir/bootstrap.ts";
 import { MemoryEngine } from "../mvcc/memory-engine.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { SIMULATED_STORAGE, SimulatedDisk } from "./simulated-disk.ts";
 import {
   openSimulatedStorage,
   type SimulatedStorage,
@@ -140,12 +142,17 @@ export function newDisk(seed: number): SimulatedDisk {
 }
 
 /** Opens the storage. Each write takes 1 ms, unless `time` says otherwise. */
-export function openOn(disk: SimulatedDisk, time: Partial<ThreadTime> = {}): TestStorage {
+export function openOn(
+  disk: SimulatedDisk,
+  time: Partial<ThreadTime> = {},
+  options: StorageOptions = SIMULATED_STORAGE,
+): TestStorage {
   const runtime = new ManualRuntime();
   const notices: string[] = [];
   let down = false;
   const opened = openSimulatedStorage({
     disk,
+    options,
     origin: ORIGIN,
     time: { ...steadyTime(runtime, 1000), ...time },
     onPowerLoss: () => {

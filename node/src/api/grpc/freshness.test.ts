@@ -122,13 +122,18 @@ test("a node that is applying a long entry may be stale for 30 s, as long as it 
   await using api = await makeApi(...flags);
   const { memory } = api.node;
   const status = memory.status();
-  const isStale = (staleness: number, raft: object): boolean => {
+  const isStale = (staleness: number, raft: object, logStalledMs = 0): boolean => {
     memory.staleness = staleness;
-    t.mock.method(memory, "status", () => ({ ...status, raft: { ...status.raft, ...raft } }));
+    t.mock.method(memory, "status", () => ({
+      ...status,
+      logStalledMs,
+      raft: { ...status.raft, ...raft },
+    }));
     return api.setup.service.freshness.problem() !== null;
   };
   const commitIndex = status.state.appliedIndex + 1;
   assert.equal(isStale(30_000, { commitIndex }), false);
+  assert.equal(isStale(AGE_MS_MAX + 1, { commitIndex }, AGE_MS_MAX + 1), true, "its log hangs");
   assert.equal(isStale(30_001, { commitIndex }), true);
   assert.equal(isStale(AGE_MS_MAX + 1, { commitIndex, leader: null }), true);
   assert.equal(isStale(AGE_MS_MAX + 1, { commitIndex: commitIndex - 1 }), true);

@@ -245,7 +245,7 @@ function positionOf(rows: readonly KeyValue[], key: Uint8Array): number {
   let [low, high] = [0, rows.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (Buffer.compare((rows[middle] as KeyValue).key, key) < 0) low = middle + 1;
+    if (Buffer.compare(rows[middle]?.key ?? key, key) < 0) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -100,6 +100,7 @@ const SMALL_COMMANDS: ReadonlySet<Command["type"]> = new Set([
 ]);
 
 type Decoded = ReturnType<typeof decodeCommand>;
+type Prepared = Decoded & { readonly entry: Entry };
 
 /** A lease as the entry at `index` left it. Undefined means that there's no such lease. */
 interface KnownLease {
@@ -226,8 +227,7 @@ export class Overlay implements StateView, EffectSink {
     this.leaseClockMs = before.leaseClockMs;
     this.#keys = before.keys;
     this.#hash = before.hash;
-    for (const [at, { header, command }] of commands.entries()) {
-      const entry = entries[at] as Entry;
+    for (const { entry, header, command } of commands) {
       this.#begin(entry, header.timestampMs);
       const result = applyCommand(this, this, command);
       if (header.origin === this.#options.origin) {
@@ -258,18 +258,19 @@ export class Overlay implements StateView, EffectSink {
   }
 
   /** Decodes entries and loads every row that they read. Returns null if that isn't possible. */
-  #prepare(entries: readonly Entry[]): readonly Decoded[] | null {
+  #prepare(entries: readonly Entry[]): readonly Prepared[] | null {
     const { appliedTerm, settings } = this.summary;
     if (settings.import?.isActive) return null;
-    const commands: Decoded[] = [];
+    const commands: Prepared[] = [];
     const keys: Uint8Array[] = [];
     const leases: bigint[] = [];
     const ids: string[] = [];
-    for (const { type, term, data } of entries) {
+    for (const entry of entries) {
+      const { type, term, data } = entry;
       const decoded =
         type === "command" && term === appliedTerm ? tryDecode(this.#copy(data)) : null;
       if (decoded === null) return null;
-      const { command } = decoded;
+      const { header, command } = decoded;
       if (command.type === "idempotent" && !this.#isNew(command.mark, ids)) return null;
       const inner = command.type === "idempotent" ? command.command : command;
       if (!SMALL_COMMANDS.has(inner.type) || readsRange(inner)) return null;
@@ -279,7 +280,7 @@ export class Overlay implements StateView, EffectSink {
       keys.push(...keysRead(inner).slice(0, this.#options.keysMax + 1));
       addLeasesNamed(inner, leases);
       if (keys.length + leases.length > this.#options.keysMax) return null;
-      commands.push(decoded);
+      commands.push({ entry, header, command });
     }
     const isLoaded =
       this.#loadRecords(keys, leases) &&

@@ -274,15 +274,17 @@ export class RangeScanner {
       if (complete.length > 0) await this.#options.defer();
       this.#assertOpen();
       const part: StoredRow[] = [];
-      for (let bytes = 0; complete.length + part.length < rows.length; ) {
-        const row = rows[complete.length + part.length] as StoredRow;
+      for (let bytes = 0; ; ) {
+        const row = rows[complete.length + part.length];
+        if (row === undefined) break;
         bytes += valueBytes(row.record);
         if (part.length > 0 && bytes > this.#options.bytesPerSlice) break;
         part.push(row);
       }
       for (const record of attachValues(this.#views.engine, part)) {
-        if (record === undefined) return null;
-        complete.push({ key: (rows[complete.length] as StoredRow).key, record });
+        const key = rows[complete.length]?.key;
+        if (key === undefined || record === undefined) return null;
+        complete.push({ key, record });
       }
     }
     return complete;

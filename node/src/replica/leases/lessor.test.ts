@@ -22,6 +22,8 @@ class Leader {
   nowMs = 0;
   /** Whether the fake leader's disk has free space. */
   hasSpace = true;
+  /** Since when the fake leader can't apply entries, or null if it can. */
+  stalledAtMs: number | null = null;
   /** The leases in the fake leader's applied state. */
   readonly leases = new Map<bigint, number>();
   /** The leases that the test treats as having many keys. */
@@ -46,6 +48,7 @@ class Leader {
     },
     pauseMs: 1000,
     monotonicMs: () => this.nowMs,
+    stalledMs: () => this.nowMs - (this.stalledAtMs ?? this.nowMs),
     status: () => ({ role: this.role, term: term(this.term) }),
     confirm: () =>
       new Promise<void>((resolve) => {
@@ -97,6 +100,16 @@ test("a new leader gives every lease its full TTL before it expires any", async 
   const ends = leader.proposed.filter(({ type }) => type !== "checkpointLeases");
   assert.deepEqual(ends, [{ type: "expireLease", lease: 7n, term: 1, grantedAt: 3 }]);
   assert.equal(leader.lessor.size, 2500);
+});
+
+test("a leader that can't apply entries expires no lease, since it can't confirm renewals", async () => {
+  const leader = new Leader();
+  leader.apply(granted(1n, 5000));
+  leader.stalledAtMs = 0;
+  assert.deepEqual(await leader.run(60_000), []);
+  leader.stalledAtMs = null;
+  assert.deepEqual(await leader.run(62_500), [], "most of the TTL is left");
+  assert.deepEqual(await leader.run(65_000), [1n]);
 });
 
 test("a renewal succeeds only after the leader has confirmed its leadership", async () => {

@@ -17,6 +17,8 @@ export interface LessorOptions {
   /** A gap between two ticks above this many ms means that the process was paused. */
   readonly pauseMs: number;
   monotonicMs(): number;
+  /** Returns how many ms this node has been unable to apply a committed entry. */
+  stalledMs(): number;
   status(): Pick<RaftStatus, "role" | "term">;
   /** Runs a ReadIndex, which confirms that this node still leads and has current state. */
   confirm(): Promise<unknown>;
@@ -95,6 +97,8 @@ export class Lessor {
     }
     const { settings } = tenure.start;
     if (settings.import?.isActive === true || settings.demotedAt !== undefined) return;
+    // A leader that can't apply entries can't confirm renewals, so this time counts as a pause.
+    if (this.#options.stalledMs() > this.#options.pauseMs) return;
     const nowMs = this.#options.monotonicMs();
     tenure.timers.advance(nowMs);
     this.#load(tenure);

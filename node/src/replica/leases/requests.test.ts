@@ -19,6 +19,7 @@ function requestsOf(own: "leader" | "follower"): {
     status: () => ({ role: own, term: term(1) }),
     confirm: () => Promise.resolve(),
     propose: () => Promise.resolve(),
+    stalledMs: () => 0,
     takesExpiry: () => true,
   });
   const requests = new LeaseRequests({

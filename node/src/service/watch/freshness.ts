@@ -51,6 +51,8 @@ export class Freshness {
   get #isApplying(): boolean {
     const status = this.#node.replica()?.status();
     if (status === undefined || status.raft.leader === null) return false;
+    // A node whose log hangs isn't busy applying, and the other nodes are probably up to date.
+    if (status.logStalledMs > this.#ageMsMax) return false;
     return status.state.appliedIndex < status.raft.commitIndex;
   }
 

@@ -23,7 +23,12 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
   };
   const stream = watches.stream({ ...client, ...overrides });
   const sent: string[] = [];
-  const control = { unreadable: "", written: undefined as Promise<void> | undefined };
+  const control = {
+    unreadable: "",
+    isNotified: false,
+    written: undefined as Promise<void> | undefined,
+  };
+  const send = (): undefined => void sent.push("notified");
   const encoder: WatchEncoder<string> = {
     batchBytes: 2,
     unreservedBytesMax: 0,
@@ -33,7 +38,7 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
       return 1;
     },
     withPrevious: false,
-    encodeApplied: () => assert.fail("not used"),
+    encodeApplied: () => (control.isNotified ? { bytes: 1, send } : assert.fail("not used")),
     sendCreated: () => undefined,
     sendEvents: ({ events, isPartial }) => {
       sent.push(`${events.join("")}${isPartial ? "…" : ""}`);
@@ -120,6 +125,47 @@ for (const [name, revisions, expected, isDestroyed] of [
     assert.equal(api.setup.service.watchBuffers.bytes, 0);
   });
 }
+
+test("a watch is notified while a write is applied, unless its client is over its byte rate", async () => {
+  await using api = await makeApi();
+  let turn: Promise<void> | undefined;
+  const { stream, sent, control, add } = makeStream(api, { nextResponse: () => turn });
+  control.isNotified = true;
+  await add();
+  await setImmediate();
+  await write(api, "a");
+  assert.deepEqual(sent, ["notified"]);
+  const rate = Promise.withResolvers<void>();
+  turn = rate.promise;
+  await write(api, "b");
+  await setImmediate();
+  assert.deepEqual(sent, ["notified"]);
+  rate.resolve();
+  await until(() => sent.length === 2);
+  assert.deepEqual(sent, ["notified", "b"]);
+  stream.close();
+});
+
+test("large values for many watches aren't encoded while their write is applied", async () => {
+  await using api = await makeApi();
+  const streams = Array.from({ length: 30 }, () => makeStream(api));
+  for (const { control, add } of streams) {
+    control.isNotified = true;
+    await add();
+  }
+  await setImmediate();
+  for (const [key, bytes] of [
+    ["a", 10],
+    ["b", 10_000],
+  ] as const) {
+    await api.send({ method: "PUT", url: `/v1/kv/${key}`, payload: "v".repeat(bytes) });
+  }
+  await until(() => streams.every(({ sent }) => sent.length === 2));
+  for (const { sent, stream } of streams) {
+    assert.deepEqual(sent, ["notified", "b"]);
+    stream.close();
+  }
+});
 
 test("an expired token ends the delivery before the next event", async () => {
   await using api = await makeApi();
