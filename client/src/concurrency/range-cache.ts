@@ -34,7 +34,7 @@ interface Status {
 
 /**
  * A range in memory, which may lag slightly behind the store. `client.cache` creates it. If it
- * stops for good, for example because the token lost its permission, reads throw.
+ * stops permanently, for example because the token lost its permission, reads throw.
  */
 export class RangeCache implements AsyncDisposable {
   readonly #closing: AbortController;
@@ -60,7 +60,7 @@ export class RangeCache implements AsyncDisposable {
     this.#following = this.#follow(next.views, next.onChange);
   }
 
-  /** Aborted when the cache is closed or has stopped for good. */
+  /** Aborted when the cache is closed or has stopped permanently. */
   get signal(): AbortSignal {
     return this.#ended.signal;
   }

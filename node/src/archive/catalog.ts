@@ -125,7 +125,7 @@ export function lastIndexOf({ logDirectories, manifests }: Catalog): number {
   );
 }
 
-/** How many of the newest hourly log directories are always listed anew, as they may grow. */
+/** How many of the newest hourly log directories are always listed again, as they may grow. */
 const OPEN_DIRECTORIES = 2;
 
 /** Lists a shard's archive. It caches what no longer changes, so repeated listings are cheap. */

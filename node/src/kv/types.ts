@@ -325,7 +325,7 @@ export interface ImportState {
   readonly changes: number;
   /** The revision at which the imported history starts. */
   readonly base: Revision;
-  /** The last revision imported before etcd's keys had to be loaded anew. They must be newer. */
+  /** The last revision imported before etcd's keys had to be loaded again. They must be newer. */
   readonly floor: Revision;
 }
 

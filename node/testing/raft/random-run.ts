@@ -133,7 +133,7 @@ class RandomRun {
   #cutPower(): void {
     const restarted = afterPowerCut(this.#cluster, this.#random);
     for (const lost of largestLosses(restarted, false)) {
-      this.#cluster.trace(`power cut; lost for good: ${[...lost]}`);
+      this.#cluster.trace(`power cut; permanently lost: ${[...lost]}`);
       this.#requireProgress(afterPowerCut(restarted, this.#random, lost));
     }
   }
@@ -154,7 +154,7 @@ class RandomRun {
       cluster.crash(id);
       cluster.nodes.delete(id);
     }
-    this.#cluster.trace(`healed; lost for good: ${[...lost]}`);
+    this.#cluster.trace(`healed; permanently lost: ${[...lost]}`);
     this.#requireProgress(cluster);
     this.#assertReadsAreFresh();
   }

@@ -1,4 +1,4 @@
-/** Tests a store whose machines are partitioned or lost for good, including a majority. */
+/** Tests a store whose machines are partitioned or permanently lost, including a majority. */
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { inflict, undo, undoAll } from "../harness/lab.test-kit.ts";

@@ -14,7 +14,7 @@ export interface ClusterFacts<M extends LogModel = LogModel> {
   readonly log: CommittedLog<M>;
   readonly coverage: Coverage;
   readonly leaders: Map<number, NodeId>;
-  /** The checker of each member by ID, including members that are gone for good. */
+  /** The checker of each member by ID, including members that are permanently gone. */
   readonly watches: Map<NodeId, MemberChecker>;
 }
 

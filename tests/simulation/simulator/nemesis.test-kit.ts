@@ -60,7 +60,7 @@ export class Nemesis {
     }
   }
 
-  /** Stops injecting faults for good, and leaves restarting crashed processes to the caller. */
+  /** Stops injecting faults, and leaves restarting crashed processes to the caller. */
   retire(): void {
     this.#isRetired = true;
   }

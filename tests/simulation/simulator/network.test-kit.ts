@@ -306,7 +306,7 @@ export class Network {
     const earliest = this.#lastInOrder.get(pair) ?? 0;
     const at = Math.max(earliest, this.queue.nowUs + this.delayUs());
     this.#lastInOrder.set(pair, at);
-    // Drops the frame for good, as after a queue overflow or a broken connection.
+    // Drops the frame, as after a queue overflow or a broken connection.
     if (this.random.chance(this.conditions.loss * 0.2)) {
       this.coverage.count("frames lost");
       return;

@@ -152,7 +152,7 @@ type Plan =
   /** A plan to write nothing, based on this node's copy of the keys, which may be stale. */
   | { readonly type: "readOnly"; readonly revision: Revision; readonly succeeded: boolean }
   | { readonly type: "tooLarge"; readonly error: ApiError }
-  /** A plan to wait for a read barrier and plan anew, as the transaction affects a quota. */
+  /** A plan to wait for a read barrier and plan again, as the transaction affects a quota. */
   | { readonly type: "catchUp" };
 
 const PUT = { type: "put", previous: null } as const;

@@ -302,7 +302,7 @@ export class Locks {
     const isRetried = (error: unknown): boolean =>
       (error instanceof ApiError || error instanceof ReplicaError) && TEMPORARY.has(error.code);
     const repeat = async (): Promise<void> => {
-      // Retry deleting the waiter's key. If that fails for good, it stays until its lease ends.
+      // Retry deleting the waiter's key. If all attempts fail, it stays until its lease ends.
       while ((await removal().then(() => false, isRetried)) && performance.now() < endsAtMs) {
         await sleep(REMOVAL_RETRY_MS, undefined, { ref: false });
       }

@@ -40,7 +40,7 @@ export class WatchBuffers {
     return this.#budget.watches.bytes;
   }
 
-  /** Reserves memory for a connection's watch events anew. On failure, it has no reservation. */
+  /** Replaces a connection's memory reservation for watch events. On failure, it has none. */
   tryReserve(connection: Connection, client: MemoryClient, bytes: number): boolean {
     this.release(connection);
     const nowMs = this.#monotonicMs();

@@ -48,8 +48,8 @@ export async function catchUpForBackup(
       const detail =
         `a backup would lack ${unapplied()} entries of this node's log, which may be ` +
         "acknowledged writes, and which it can't apply without a leader. If the quorum is lost " +
-        "for good, stop this node and run `kv snapshot salvage DATA_DIR FILE`, or on Kubernetes " +
-        "run `kubectl kv recover NAME`";
+        "permanently, stop this node and run `kv snapshot salvage DATA_DIR FILE`, or on " +
+        "Kubernetes run `kubectl kv recover NAME`";
       if (unapplied() > 0) throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
     }
   }

@@ -1,7 +1,7 @@
 /**
  * The fast path: serves simple ("plain") requests without node:http, whose objects and events cost
  * more CPU than the rest of a get or put on this thread. As soon as anything else arrives,
- * node:http takes the connection over for good. That happens only between two requests, and with
+ * node:http takes over and keeps the connection. That happens only between two requests, and with
  * all bytes since the last one, so no bytes are ever parsed in two ways.
  */
 import type { Server } from "node:http";
