@@ -15,12 +15,13 @@ export function keepTicksFast(): void {
 
 /**
  * Lets V8 optimize a function sooner, also after the kind of requests has changed. Otherwise, code
- * that runs once for each write would stay unoptimized for thousands of writes. The last tier,
- * TurboFan, comes later instead: its compilations would take a fifth of a young node's CPU time.
+ * that runs once for each write would stay unoptimized for thousands of writes.
+ *
+ * Don't delay the last tier, TurboFan, to save its compilations: its threshold also decides how
+ * long discarded code stays unoptimized (findings/v8-reoptimization-after-gc.sh).
  */
 export function optimizeSooner(): void {
   setFlagsFromString("--invocation-count-for-maglev=100");
   setFlagsFromString("--invocation-count-for-maglev-with-delay=100");
   setFlagsFromString("--minimum-invocations-after-ic-update=50");
-  setFlagsFromString("--invocation-count-for-turbofan=30000");
 }

@@ -16,8 +16,8 @@ import {
   toTerm,
 } from "../../src/raft/index.ts";
 import type { Applied, SnapshotSink, Storage } from "../../src/replica/index.ts";
-import type { StorageOptions } from "../../src/storage/options.ts";
 import type { BootstrapRequest } from "../../src/storage/data-dir/bootstrap.ts";
+import type { StorageOptions } from "../../src/storage/options.ts";
 import { MemoryEngine } from "../mvcc/memory-engine.ts";
 import { SIMULATED_STORAGE, SimulatedDisk } from "./simulated-disk.ts";
 import {
