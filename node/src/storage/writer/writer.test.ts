@@ -65,7 +65,8 @@ describe("the order in which the storage writer appends and applies log entries"
       { append: putEntries(13, 14, { term: 2 }) },
       { apply: 14 },
     ]);
-    assert.deepEqual(order, ["applied 6", "durable 12", "durable 14", "applied 11", "applied 14"]);
+    // The last two requests are applied as one batch, so both report its last index.
+    assert.deepEqual(order, ["applied 6", "durable 12", "durable 14", "applied 14", "applied 14"]);
   });
 
   it("a log entry that a queued append is about to overwrite is never applied", () => {
