@@ -267,6 +267,21 @@ describe("the overlay of entries that the writer thread hasn't applied yet", () 
     assert.equal(outcomes.size, 2, [...outcomes].join("; "));
   });
 
+  it("entries from before a restart are applied ahead of those that were appended after it", () => {
+    const history = [putEntry(1), ...putEntries(2, 5)];
+    const disk = newDisk(1);
+    const before = openOn(disk);
+    append(before, history.slice(1, 4));
+    before.kill();
+    disk.crash();
+    const test = openOn(disk);
+    apply(test, 2);
+    append(test, history.slice(4));
+    assert.equal(applyNow(test, 5).summary.hash, hashAfter(history, 5));
+  });
+});
+
+describe("the overlay on a disk that hangs", () => {
   it("an entry isn't applied before the local log has it, even if it's committed", () => {
     const test = openOn(newDisk(1), { syncUs: () => HOUR_US });
     append(test, [putEntry(2)]);

@@ -128,7 +128,12 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      properties: ["same state", "same response everywhere", "one revision per command"],
+      properties: [
+        "same state",
+        "same response everywhere",
+        "one revision per command",
+        "scans at one revision",
+      ],
       scenario: { ...THREE, thinkUs: 1_000, clients: 8, faults: [] },
       seedsMax: 10,
     },

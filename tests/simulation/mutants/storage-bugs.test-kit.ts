@@ -170,25 +170,28 @@ export const storageBugs: readonly Mutant[] = [
     ),
   },
   {
-    bug: "the overlay is flushed before its entries are durable in the log",
+    bug: "the overlay applies an entry that the local log may still lose",
     seenIn: "the write-ahead rule (ARIES)",
     edits: [
       {
-        file: "storage/writer/client.ts",
-        find: 'request.type === "apply" && appender.isDurable(request.index);',
-        replace: 'request.type === "apply";',
+        file: "storage/write-behind.ts",
+        find: "      if (!this.#client.isDurable(index)) return false;\n",
+        replace: "",
       },
     ],
     caughtBy: byUnit(
       "node/src/storage/write-behind.test.ts",
-      "a power cut at any point between a response and its flush leaves a state that the log explains",
+      "an entry isn't applied before the local log has it, even if it's committed",
     ),
   },
   {
     bug: "the overlay skips the entries that were in the log before a restart",
     seenIn: "this repository, December 2026",
     edits: [{ file: "storage/write-behind.ts", find: "entries.length !== count || ", replace: "" }],
-    caughtBy: byOverlayFuzz,
+    caughtBy: byUnit(
+      "node/src/storage/write-behind.test.ts",
+      "entries from before a restart are applied ahead of those that were appended after it",
+    ),
   },
   {
     bug: "a retry is applied again while only the overlay knows its first attempt",
