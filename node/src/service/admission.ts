@@ -186,7 +186,7 @@ export class AdmittedCall {
     }
     this.rejection = new ApiError("OVERLOADED", "the call ended before its token was verified");
     this.verifying = turn.then(() => {
-      if (this.#isOpen) this.#admit();
+      if (this.#isOpen()) this.#admit();
     });
   }
 
@@ -253,7 +253,7 @@ export class AdmittedCall {
 
   /** Runs an API method so that all work it starts is scheduled fairly as this client's. */
   run<T>(method: () => T): T {
-    return onBehalfOf(this.#lane, method);
+    return onBehalfOf(this.#lane(), method);
   }
 
   /**
@@ -355,7 +355,7 @@ export class AdmittedCall {
    */
   nextRequest(bytes: number): Promise<void> | undefined {
     this.#requests += 1;
-    if (!this.#isOpen || this.#rules.isLogin) return undefined;
+    if (!this.#isOpen() || this.#rules.isLogin) return undefined;
     const usage = this.#requests > 1 ? this.#usage : null;
     const paced = usage === null ? undefined : this.#shared.clients.paceRequest(usage, this.#waits);
     return this.#timed(paced?.then(() => this.#receive(bytes)) ?? this.#receive(bytes));
@@ -364,7 +364,7 @@ export class AdmittedCall {
   /** Admits a compressed request again, with its real size. @throws ApiError OVERLOADED */
   nextInflated(bytes: number): Promise<void> | undefined {
     this.holdRequest(bytes);
-    this.#shared.queue.endRequest(this.#lane, this.#waits);
+    this.#shared.queue.endRequest(this.#lane(), this.#waits);
     return this.#rules.isLogin ? undefined : this.#timed(this.#receive(bytes));
   }
 
@@ -395,14 +395,14 @@ export class AdmittedCall {
     if (this.#isClosed) this.#releaseStream();
     const { clients, queue, audit, withoutOwner } = this.#shared;
     if (this.owner === null) withoutOwner.delete(this);
-    queue.endRequest(this.#lane, this.#waits);
+    queue.endRequest(this.#lane(), this.#waits);
     if (this.#usage !== null) clients.leave(this.#usage, this.#isInFlight);
     if (error === null || !isRejection(error)) return undefined;
     const { name: method, peer } = this.#source;
     const rejection = { action: "call", about: { method }, error };
     recordRejection(audit, { identity: this.identity, peer }, rejection);
     if (error.extras.delay !== undefined || this.#isClosed) return error.extras.delay;
-    return queue.nextMessage(this.#lane, this.#waits, 0);
+    return queue.nextMessage(this.#lane(), this.#waits, 0);
   }
 
   /** Reports that the transport has sent everything, or that the client has left. */
@@ -419,17 +419,17 @@ export class AdmittedCall {
   async logIn(request: LoginRequest): Promise<LoginResponse & { identity: Identity }> {
     const { gate, clients, queue } = this.#shared;
     const login = await gate.logIn(request, this.#source.peer);
-    if (this.#isOpen) await queue.nextMessage(clients.laneOf(login.identity), this.#waits, 0);
+    if (this.#isOpen()) await queue.nextMessage(clients.laneOf(login.identity), this.#waits, 0);
     return login;
   }
 
   /** Verifies a token that was sent in place of a password. @throws as `Gate.authenticate` */
   async logInWithToken(token: string): Promise<Identity> {
     const { gate, clients, queue } = this.#shared;
-    const turn = this.#isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
+    const turn = this.#isOpen() ? this.#verificationTurn(`Bearer ${token}`) : undefined;
     // Await only if the token check is queued, so each login is counted before the next starts.
     if (turn !== undefined) await turn;
-    if (!this.#isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
+    if (!this.#isOpen()) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
     const lane = gate.hasVerb(identity, null) ? clients.laneOf(identity) : queue.anonymous;
     await queue.nextMessage(lane, this.#waits, 0);
@@ -459,7 +459,7 @@ export class AdmittedCall {
     }
   }
 
-  get #lane(): Lane {
+  #lane(): Lane {
     return (this.owner && this.#usage?.lane) ?? this.#shared.queue.anonymous;
   }
 
@@ -468,7 +468,7 @@ export class AdmittedCall {
     return this.#isClosed;
   }
 
-  get #isOpen(): boolean {
+  #isOpen(): boolean {
     return !this.#isFinished && !this.#isClosed;
   }
 
@@ -498,15 +498,15 @@ export class AdmittedCall {
 
   /** Waits until the client is within its byte rate, and then for its turn among the clients. */
   #pace(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
-    if (!this.#isOpen) return undefined;
+    if (!this.#isOpen()) return undefined;
     const usage = this.#usage;
     const paced = usage && this.#shared.clients.paceBytes(usage, bytes, this.#waits);
     return paced?.then(() => this.#turn(bytes, kind)) ?? this.#turn(bytes, kind);
   }
 
   #turn(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
-    if (!this.#isOpen) return undefined;
-    const [{ queue }, lane] = [this.#shared, this.#lane];
+    if (!this.#isOpen()) return undefined;
+    const [{ queue }, lane] = [this.#shared, this.#lane()];
     // Queue anonymous and admin calls, such as monitoring's, without marking a client active.
     if (this.owner === null || this.#rules.access === "admin")
       return queue.nextMessage(lane, this.#waits, bytes);

@@ -14,6 +14,13 @@ export function prefixOf(length: number): Uint8Array {
   return prefix;
 }
 
+/** Returns the message in a body, or null unless it has exactly one, which isn't compressed. */
+export function onlyMessageOf(body: Buffer): Uint8Array | null {
+  const length = body.length - PREFIX_BYTES;
+  if (length < 0 || body[0] !== 0 || body.readUInt32BE(1) !== length) return null;
+  return new Uint8Array(body.buffer, body.byteOffset + PREFIX_BYTES, length);
+}
+
 /** Joins the pieces of a body into messages. */
 export abstract class DelimitedReader {
   /** Whether the call is short-lived, so that its message can use a shared buffer. */

@@ -93,7 +93,7 @@ export class RangeScanner {
   async scan(request: ScanRequest): Promise<ScanResult> {
     const { revision, countMax, limit, grouping } = request;
     const countsMore = revision !== null && countMax > limit && grouping === undefined;
-    if (!countsMore || this.#isPurged) return await this.#scanPage(request);
+    if (!countsMore || this.#isPurged()) return await this.#scanPage(request);
     const page = await this.#scanPage({ ...request, countMax: 0 });
     if (page.type === "failed") return page;
     const count = page.more ? await this.#countRecent(request, revision) : page.rows.length;
@@ -119,7 +119,7 @@ export class RangeScanner {
     }
   }
 
-  get #isPurged(): boolean {
+  #isPurged(): boolean {
     return Number.isFinite(this.#ceiling);
   }
 
@@ -150,12 +150,12 @@ export class RangeScanner {
       const { rowsPerSlice } = this.#options;
       const isLatest = revision === view.stats.revision;
       if (isLatest) return await this.#page(request, current, { revision, rowsPerSlice });
-      const recent = this.#isPurged ? null : this.#openRecent(request, revision, opened);
+      const recent = this.#isPurged() ? null : this.#openRecent(request, revision, opened);
       const past = recent ?? this.#openHistory(request, revision, opened);
       if (past.stats.compactRevision > revision) {
         return { type: "failed", code: "REVISION_COMPACTED", revision: past.stats.revision };
       }
-      const sources = this.#isPurged ? past.cursors : [current, ...past.cursors];
+      const sources = this.#isPurged() ? past.cursors : [current, ...past.cursors];
       const merged = sources.at(-1) === current ? current : new MergedRows(sources);
       const next = (): Step => {
         const row = merged.next();

@@ -499,15 +499,15 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** Returns the history segments that a compaction may remove, or null if there are none. */
   deadSegments(): KeyRange | null {
-    return this.#segment.dead(this.#engine, this.#retained);
+    return this.#segment.dead(this.#engine, this.#retained());
   }
 
   /** Records that the compacted history segments were deleted. */
   forgetCompacted(): void {
-    this.#segment.forgetCompacted(this.#retained);
+    this.#segment.forgetCompacted(this.#retained());
   }
 
-  get #retained(): HistorySegmentWindow {
+  #retained(): HistorySegmentWindow {
     return { revision: this.revision, compactRevision: this.stats.retainedRevision };
   }
 

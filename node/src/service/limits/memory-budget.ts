@@ -105,42 +105,42 @@ class Pool {
   }
 
   /** This pool's bytes in use, plus the unused memory that it sets aside for low-usage clients. */
-  get #committedBytes(): number {
+  #committedBytes(): number {
     return this.bytes + Math.max(0, this.#setAsideBytes - this.#lightBytes);
   }
 
-  get #borrowedBytes(): number {
-    return Math.max(0, this.#committedBytes - this.guaranteedBytes);
+  #borrowedBytes(): number {
+    return Math.max(0, this.#committedBytes() - this.guaranteedBytes);
   }
 
   /** The bytes that this pool can still hand out. Negative if it has exceeded its limit. */
-  get #freeBytes(): number {
-    const borrowableBytes = Math.max(0, this.#spare.bytes + this.#borrowedBytes);
-    return Math.min(this.bytesMax, this.guaranteedBytes + borrowableBytes) - this.#committedBytes;
+  #freeBytes(): number {
+    const borrowableBytes = Math.max(0, this.#spare.bytes + this.#borrowedBytes());
+    return Math.min(this.bytesMax, this.guaranteedBytes + borrowableBytes) - this.#committedBytes();
   }
 
   tryAdd(account: Account, bytes: number, heldBytes: number): boolean {
-    const committedBytes = this.#committedBytes;
+    const committedBytes = this.#committedBytes();
     const isAlone = this.bytes <= heldBytes;
     const ownBytes = account.bytes;
     this.add(account, bytes);
     // Grant the memory if this is the pool's only request, or it fits what was set aside.
-    if (isAlone || this.#committedBytes <= committedBytes) return true;
+    if (isAlone || this.#committedBytes() <= committedBytes) return true;
     const size = heldBytes + bytes <= SMALL_REQUEST_BYTES ? "small" : "large";
     const isExempt = this.#isAnonymous || this.#isLight(account);
-    if (this.#freeBytes >= (isExempt ? 0 : ownBytes / HELD_PER_FREE_BYTE[size])) return true;
+    if (this.#freeBytes() >= (isExempt ? 0 : ownBytes / HELD_PER_FREE_BYTE[size])) return true;
     this.add(account, -bytes);
     return false;
   }
 
   /** Adds bytes to a client's recorded memory usage. @param bytes negative to release memory */
   add(account: Account, bytes: number): void {
-    this.#spare.bytes += this.#borrowedBytes;
+    this.#spare.bytes += this.#borrowedBytes();
     if (this.#isLight(account)) this.#lightBytes -= account.bytes;
     account.bytes += bytes;
     if (this.#isLight(account)) this.#lightBytes += account.bytes;
     this.bytes += bytes;
-    this.#spare.bytes -= this.#borrowedBytes;
+    this.#spare.bytes -= this.#borrowedBytes();
   }
 
   accountOf(client: MemoryClient): Account {

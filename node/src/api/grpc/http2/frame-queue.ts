@@ -37,6 +37,11 @@ export class FrameQueue {
     return frames;
   }
 
+  /** Counts a DATA frame that was processed together with its HEADERS. */
+  countData(): void {
+    this.#tasks.charge(FRAME_MS);
+  }
+
   /** Calls `resume` in a later time slice. Returns false if too many connections wait already. */
   wait(resume: () => void, isAuthenticated: boolean): boolean {
     if (!isAuthenticated && this.#anonymous.size >= WAITING_ANONYMOUS_MAX) return false;

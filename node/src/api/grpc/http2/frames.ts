@@ -176,6 +176,26 @@ export class FrameReader {
     return { type, flags, streamId, payload: bytes.subarray(start, this.#at) };
   }
 
+  /**
+   * Returns the next frame's payload without consuming it, if the frame has arrived, and is the
+   * unpadded, last DATA frame of this stream. Otherwise it returns null.
+   */
+  peekLastData(streamId: number): Buffer | null {
+    const [bytes, at] = [this.#bytes, this.#at];
+    const start = at + FRAME_HEAD_BYTES;
+    if (start > bytes.length || bytes[at + 4] !== frameFlags.endStream) return null;
+    const word = bytes.readUInt32BE(at);
+    const length = word >>> 8;
+    if ((word & 0xff) !== frameTypes.data || bytes.readUInt32BE(at + 5) !== streamId) return null;
+    if (length > payloadBytesMax || start + length > bytes.length) return null;
+    return bytes.subarray(start, start + length);
+  }
+
+  /** Consumes the frame whose payload `peekLastData` has returned. */
+  skip(payload: Buffer): void {
+    this.#at += FRAME_HEAD_BYTES + payload.length;
+  }
+
   get isEmpty(): boolean {
     return this.#at === this.#bytes.length;
   }
