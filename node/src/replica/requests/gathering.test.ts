@@ -45,3 +45,16 @@ test("proposals that are being batched during a stalled disk write are forwarded
   follower.run();
   assert.deepEqual(follower.forwarded.at(-1), [FIRST_SEQUENCE + 2]);
 });
+
+test("a follower whose log hangs rejects proposals without forwarding them, until the write ends", async () => {
+  const follower = writingFollower();
+  follower.nowMs += 1000;
+  follower.tick();
+  await assert.rejects(follower.propose(), { code: "OVERLOADED", message: /disk is stalled/ });
+  follower.settle();
+  assert.deepEqual(follower.forwarded, []);
+  follower.tick();
+  follower.propose().catch(assert.fail);
+  follower.run();
+  assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE]]);
+});

@@ -131,7 +131,7 @@ function checkPairs(transaction: ClientTransaction): void {
 }
 
 /** How many of the ranges that a writing transaction compares may contain the same key. */
-export const OVERLAPS_MAX = 4;
+export const OVERLAPS_MAX = 8;
 
 /**
  * Limits overlapping comparisons, because each member scans their ranges while other writes wait.

@@ -524,7 +524,7 @@ test("a transaction that writes can compare many key ranges, but only a few over
     range: under(prefix),
   });
   const success = [put("z", "1")];
-  const apart = Array.from({ length: 100 }, (_, at) => isEmpty(`${at % 25}`));
+  const apart = Array.from({ length: 104 }, (_, at) => isEmpty(`${at % 13}`));
   assert.ok((await store.run({ comparisons: apart, success })).succeeded);
   const comparisons = [...apart, isEmpty("7/inner")];
   await assert.rejects(store.run({ comparisons, success }), { code: "RANGE_TOO_LARGE" });
