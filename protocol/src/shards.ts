@@ -23,20 +23,25 @@ const addressFields = {
 export type ShardAddress = DocumentOf<typeof address>;
 const address = jsonObject(addressFields, strict);
 
-/** Body of `PUT /v1/shards`. */
+/** Body of `PUT /v1/shards`. An omitted field keeps its value. */
 export type ShardingRequest = DocumentOf<typeof shardingRequestSchema>;
 export const shardingRequestSchema = jsonObject(
   {
-    prefixes: Type.Array(Type.String({ maxLength: 256 }), {
-      maxItems: 64,
-      description:
-        "The prefixes whose direct children are partitions. Each is empty or ends in `/`",
-    }),
-    shards: Type.Array(address, {
-      maxItems: 15,
-      description:
-        "The shards from 1 on. A new shard must be empty. Unlisted ones are drained and removed",
-    }),
+    shards: Type.Optional(
+      Type.Array(address, {
+        maxItems: 15,
+        description:
+          "The shards from 1 on. A new shard must be empty. Unlisted ones are drained and removed",
+      }),
+    ),
+    prefixes: Type.Optional(
+      Type.Array(Type.String({ maxLength: 256 }), {
+        maxItems: 64,
+        description:
+          "Hints: the balancer keeps each directory directly below them on one shard if it can. " +
+          "Each is empty or ends in `/`",
+      }),
+    ),
     balance: Type.Optional(
       flag("Enables the balancer (default). If false, ranges move only on request or for a drain"),
     ),
@@ -71,7 +76,7 @@ export const moveRequestSchema = jsonObject(
   {
     prefix: Type.String({
       maxLength: 512,
-      description: "The prefix of the keys to move. It must not split a partition",
+      description: "The prefix of the keys to move",
     }),
     shard: count("The number of the target shard"),
   },
@@ -124,9 +129,9 @@ const move = jsonObject({
   id: count("The move's ID, which is higher than that of every earlier move"),
   from: count("The number of the source shard"),
   to: count("The number of the target shard"),
-  reason: Type.Enum(["manual", "fill", "drain", "gather", "bytes", "requests"], {
+  reason: Type.Enum(["manual", "fill", "drain", "bytes", "requests"], {
     description:
-      "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`: balancing",
+      "Why the range moves. `bytes`, `requests`: balancing",
   }),
   phase: Type.Enum(["copying", "switching", "purging", "canceling", "finished", "canceled"], {
     description: "The move's phase. Writes to the range wait during `switching`",
@@ -137,18 +142,10 @@ const move = jsonObject({
   cancelReason: text("Why the move was canceled. Empty unless it's `canceling` or `canceled`"),
 });
 
-const dryRunClient = Type.Object({
-  subject: Type.String(),
-  issuer: Type.String(),
-  requests: Type.Integer({ minimum: 0 }),
-  partitions: text("A description of two partitions that the client's latest request spanned"),
-  lastSeen: text("When the client last sent such a request (RFC 3339)"),
-});
 
 const hotspot = Type.Object({
   shard: Type.Integer({ minimum: 0 }),
-  kind: Type.Enum(["hot", "large"]),
-  partition: nullable(jsonKey, "Null for the default partition"),
+  key: jsonKey,
 });
 
 /** Response of `GET /v1/shards`, and of the requests that change shards. */
@@ -159,16 +156,7 @@ export const shardsResponseSchema = jsonObject({
     "Whether a linearizable read on shard 0 confirmed that the version is the latest",
   ),
   retainMs: count("How long a drained shard still serves its history"),
-  dryRun: Type.Array(dryRunClient, {
-    description:
-      "With prefixes and one shard: the clients whose requests a second shard would reject. Each " +
-      "node reports those that it has served since its start, at most the latest 32",
-  }),
-  prefixes: Type.Array(Type.String(), { description: "The declared prefixes in force" }),
-  pendingPrefixes: nullable(
-    Type.Array(Type.String()),
-    "The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none",
-  ),
+  prefixes: Type.Array(Type.String(), { description: "The hints for the balancer" }),
   balance: flag("Whether the balancer is on"),
   settled: flag("True if no shard is filling or draining, and no move is running or requested"),
   shards: Type.Array(shardStatus, { description: "Indexed by number. An unsharded store has one" }),
@@ -182,15 +170,11 @@ export const shardsResponseSchema = jsonObject({
   ),
   move: nullable(move, "The running move"),
   lastMove: nullable(move, "The latest move that has ended"),
-  hotspots: Type.Array(hotspot, { description: "Partitions that keep a shard out of balance" }),
+  hotspots: Type.Array(hotspot, { description: "Keys so busy that they overload a shard" }),
 });
 
 /** Response of `GET /v1/shards/locate`. */
 export type KeyLocation = DocumentOf<typeof keyLocationSchema>;
 export const keyLocationSchema = jsonObject({
-  partition: nullable(
-    jsonKey,
-    "The directory or key that names the key's partition. Null outside all declared prefixes",
-  ),
   shard: count("The number of the shard that owns the key"),
 });

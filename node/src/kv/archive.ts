@@ -159,9 +159,11 @@ export function settingsAfterTerm(settings: ClusterSettings, end: number): Clust
 export function changesData(command: Command): boolean {
   switch (command.type) {
     case "idempotent":
+    case "stamped":
       return changesData(command.command);
+    // A read-only store still applies what was decided before.
     case "shard":
-      return command.step.type === "endGuest";
+      return "part" in command.step;
     case "archive":
     case "compact":
     case "verifyHash":

@@ -14,6 +14,8 @@
  *   0x08 lease u64, key                  attaches the key to the lease
  *   0x09 number u64                      block of idempotency records (codec/idempotency.ts)
  *   0x0a revision u64, sub u32           records superseded up to here (codec/packed-history.ts)
+ *   0x0b shard u8, number u64            a decision for that shard, by its revision; with shard 0, a
+ *                                        prepared part, by its ID (codec/ledger.ts)
  */
 import { DecodeError } from "../codec/index.ts";
 import { readU64, type Scratch, writeU64 } from "./codec/record.ts";
@@ -30,8 +32,9 @@ export const TAG_LEASE = 0x07;
 const TAG_LEASED_KEY = 0x08;
 export const TAG_IDEMPOTENCY = 0x09;
 export const TAG_PACKED_HISTORY = 0x0a;
+export const TAG_LEDGER = 0x0b;
 /** One more than the highest row type (tag byte) that this version knows. */
-export const TAG_END = 0x0b;
+export const TAG_END = 0x0c;
 
 export const EVENT_KEY_BYTES = 13;
 const ESCAPE = 0x00;
@@ -341,6 +344,19 @@ export function recordBlockRange(from: number): KeyRange {
     start: recordBlockKey(from),
     end: Uint8Array.of(TAG_IDEMPOTENCY + 1),
   };
+}
+
+/** Returns the storage key of the decision that is queued for a shard at a revision. */
+export function decisionKey(shard: number, revision: number): Uint8Array {
+  const bytes = new Uint8Array(2 + REVISION_BYTES);
+  bytes.set([TAG_LEDGER, shard]);
+  writeU64(new DataView(bytes.buffer), 2, revision);
+  return bytes;
+}
+
+/** Returns the storage key of a prepared part. No decision is ever queued for shard 0. */
+export function partKey(id: number): Uint8Array {
+  return decisionKey(0, id);
 }
 
 /**

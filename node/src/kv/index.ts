@@ -5,6 +5,7 @@
 
 export {
   applyCommand,
+  intervalsOf,
   isRetriedByProposer,
   keysRead,
   leasedPuts,
@@ -12,7 +13,7 @@ export {
   readsValue,
 } from "./apply/apply.ts";
 export { hasPrefix } from "./apply/growth.ts";
-export { creatorOf, isGuest, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply/lease.ts";
+export { creatorOf, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply/lease.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax } from "./apply/range-budget.ts";
 export { tenuresFrom } from "./apply/shard.ts";
@@ -26,6 +27,7 @@ export {
   decodeCommand,
   encodeCommand,
   isRetryableCommand,
+  isStampable,
   neededFeatureVersion,
   readHeader,
   stampTimestamp,
@@ -115,6 +117,9 @@ export {
   TAG_IDEMPOTENCY,
   TAG_KEY,
   TAG_LEASE,
+  TAG_LEDGER,
+  decisionKey,
+  partKey,
   TAG_META,
   TAG_PACKED_HISTORY,
   TAG_SUPERSEDED_VALUE,
@@ -133,14 +138,15 @@ export {
   isVisibleEvent,
   owns,
   readCeiling,
-  revisionAfter,
-  revisionStride,
+  isParticipant,
   SHARDS_MAX,
 } from "./shard/fence.ts";
 export {
   ALL_KEYS,
   byStart,
   clip,
+  commonPrefix,
+  merged,
   covers,
   encloses,
   findInterval,
@@ -156,7 +162,7 @@ export {
   toBound,
   toInterval,
 } from "./shard/intervals.ts";
-export { findCrossing, findCut, type Partition, partitionOf } from "./shard/partitions.ts";
+export { partitionOf } from "./shard/partitions.ts";
 export { fingerprintOf, newestMap, type RestoredShards, restoreShards } from "./shard/restore.ts";
 export type {
   CopyCursor,
@@ -214,6 +220,7 @@ export type {
   Revision,
   SealingKey,
   ShardStep,
+  StampedCommand,
   StoredLease,
   StoredRecord,
   Timeline,
@@ -224,3 +231,8 @@ export type {
 } from "./types.ts";
 export { LEASE_ID_MAX, NO_LEASE, toRevision } from "./types.ts";
 export { endsBefore, isEmptySpan, nextKey, WriteSet, type Written } from "./write-set.ts";
+export { changesParticipant, isDeposed, withDeletes } from "./apply/sequencer.ts";
+export { COMPARED_KEYS_MAX } from "./apply/transaction.ts";
+export { decodeDecision, decodePart, encodeDecision, encodePart, leaseHostsFormat, queuedDecisionFormat, reservationFormat, voteFormat } from "./codec/ledger.ts";
+export { type Decision, type Guard, KEY_ORDER_SUB, type LeaseHost, type Ledger, ledgerOf, needsStamp, type OrderedWrite, type Part, participantOf, type PreparedPart, type QueuedDecision, type Reservation, type Stamp, unstamped, type Vote } from "./shard/ledger.ts";
+export { locksOf } from "./apply/prepared.ts";

@@ -98,7 +98,10 @@ export function nothingToReencrypt({
   };
 }
 
-function isNext({ reencryption }: ClusterSettings, { startedAt, from }: ReencryptCommand): boolean {
+function isNext(settings: ClusterSettings, { startedAt, from }: ReencryptCommand): boolean {
+  const { reencryption, ledger } = settings;
+  // A part that was prepared earlier may still store a value with the old key.
+  if (ledger?.parts.some(({ index }) => index < startedAt)) return false;
   return (
     reencryption?.startedAt === startedAt &&
     reencryption.next !== null &&

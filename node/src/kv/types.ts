@@ -3,7 +3,15 @@
  * never decreases. All effects of a command share one new revision, and nothing else advances it.
  */
 
-import type { CopyCursor, Interval, Move, ShardMap, ShardState, Size } from "./shard/types.ts";
+import type {
+  Decision,
+  LeaseHost,
+  Ledger,
+  ParticipantStep,
+  SequencerStep,
+  Stamp,
+} from "./shard/ledger.ts";
+import type { CopyCursor, Interval, Move, ShardMap, ShardState } from "./shard/types.ts";
 
 /** The store's revision: 1 in a new cluster, plus one for each command that changes keys. */
 export type Revision = number & { readonly __brand: "Revision" };
@@ -100,8 +108,13 @@ export interface StoredLease extends Lease {
   readonly grantedAt: number;
   /** Since when the lease wasn't renewed, in ms on the replicated clock. Null if unknown. */
   readonly idleSinceMs: number | null;
-  /** In a sharded store, an interval around all keys that were ever attached to the lease. */
-  readonly span?: Interval;
+  /**
+   * In a sharded store, the store's revision at the grant. All of the lease's keys were written
+   * later, so it tells them from those of an earlier lease with this ID. If absent, it's 0.
+   */
+  readonly grantRevision?: number;
+  /** On shard 0: the other shards that may have keys of the lease. */
+  readonly hosts?: readonly LeaseHost[];
 }
 
 /** Identifies one grant of a lease, even if its ID is granted again later. */
@@ -210,6 +223,8 @@ export interface ClusterSettings {
   readonly import?: ImportState;
   /** The shard's state, if sharding was ever configured. Only `shard` commands change it. */
   readonly sharding?: ShardState;
+  /** The state that orders the shards' changes. Routers don't get it, as it changes often. */
+  readonly ledger?: Ledger;
   /** The state of continuous backups. Absent if the store was never archived. */
   readonly archive?: ArchiveState;
   /** The revision at which the store became read-only. Absent while it accepts writes. */
@@ -376,12 +391,15 @@ export interface CopiedBatch {
   readonly records: readonly IdempotencyRecord[];
 }
 
-/** A change of a shard's state (apply/shard.ts). A `move` is a move or its ID. */
-export type ShardStep =
+/** A command of the sharding protocol (apply/shard.ts). */
+export type ShardStep = OwnStep | Decision | SequencerStep | ParticipantStep;
+
+/** A change of a shard's own state. A `move` is a move or its ID. */
+export type OwnStep =
   /** Stores the list of shards and their settings. The first one sets this shard's number. */
   | { readonly type: "configure"; readonly shard: number; readonly map: ShardMap }
-  /** Raises the shard's revision, so that all of its later writes are above `revision`. */
-  | { readonly type: "advance"; readonly revision: number }
+  /** Does nothing. Its stamp raises the shard's revision. */
+  | { readonly type: "advance" }
   /** Compacts the history, and forgets formerly owned key ranges whose history is all gone. */
   | { readonly type: "forget"; readonly revision: number }
   /** In a recovery, drops the shard's history and moves, and makes it own exactly `ranges`. */
@@ -394,6 +412,8 @@ export type ShardStep =
       readonly map: ShardMap;
       /** After this reset, the shard rejects late commands of range moves up to this ID. */
       readonly move: number;
+      /** Whether this shard and shard 0 are both intact, so that writes in flight can finish. */
+      readonly isOrdered: boolean;
     }
   /** On the target shard: starts to copy the moving range. */
   | { readonly type: "begin"; readonly move: Move }
@@ -410,28 +430,14 @@ export type ShardStep =
   | { readonly type: "thaw"; readonly revision: number }
   /** Permanently cancels a move of a key range, on the shard that it was moving from. */
   | { readonly type: "cancel"; readonly move: number }
-  /** On the source shard: hands over a moving range, if the target has copied all its writes. */
-  | {
-      readonly type: "release";
-      readonly move: Move;
-      readonly copiedRevision: number;
-      readonly targetRevision: number;
-      readonly size: Size;
-    }
-  /** On the target shard: starts to serve the range after the source has released it. */
-  | { readonly type: "adopt"; readonly move: number; readonly until: number }
   /** On the target shard: marks the copy of a canceled move for deletion. */
   | { readonly type: "discard"; readonly move: number }
   /** Deletes a batch of leftover keys that this shard doesn't own after a range move. */
   | { readonly type: "purge"; readonly move: number }
-  /** Pauses changes of keys and ownership for a backup. Returns the pause's revision. */
+  /** On shard 0: pauses all changes of the store for a backup. Returns the pause's revision. */
   | { readonly type: "pause" }
   /** Ends the backup pause that began at `revision`. Fails if it has already ended. */
-  | { readonly type: "resume"; readonly revision: number }
-  /** On shard 0: records that keys in the range `span` may be attached to the lease. */
-  | { readonly type: "widenLease"; readonly lease: bigint; readonly span: Interval }
-  /** Deletes this shard's keys of a lease that ended on shard 0, unless its ID was reused. */
-  | { readonly type: "endGuest"; readonly lease: bigint; readonly grantedAt: number };
+  | { readonly type: "resume"; readonly revision: number };
 
 /** The progress of re-encrypting all values with the cluster's current encryption key. */
 export interface Reencryption {
@@ -477,7 +483,7 @@ export interface IdempotencyRecord extends IdempotencyMark {
 
 /** The commands that can be made idempotent: client writes, and the rejection of one. */
 export type RetryableCommand = Extract<
-  Command,
+  PlainCommand,
   {
     readonly type:
       | "put"
@@ -491,11 +497,22 @@ export type RetryableCommand = Extract<
   }
 >;
 
+/** The commands that a shard other than shard 0 applies at a reserved revision. */
+export type StampedCommand =
+  | RetryableCommand
+  | Extract<PlainCommand, { readonly type: "idempotent" | "shard" | "compact" }>;
+
 /**
  * The payload of a log entry, like etcd's `InternalRaftRequest`. apply/apply.ts applies it, and
  * codec/command.ts encodes it.
  */
 export type Command =
+  | PlainCommand
+  /** Applies `command` at a revision that was reserved on shard 0. */
+  | { readonly type: "stamped"; readonly stamp: Stamp; readonly command: StampedCommand };
+
+/** A command without a stamp. */
+export type PlainCommand =
   | ImportCommand
   | { readonly type: "archive"; readonly step: ArchiveStep }
   | { readonly type: "shard"; readonly step: ShardStep }
@@ -668,6 +685,8 @@ export type CommandFailure =
   | "IMPORT_INVALID"
   /** This shard doesn't own the keys, or blocks writes to them for now. The router retries. */
   | "WRONG_SHARD"
+  /** A write that spans shards has locked the keys. The shard's leader retries. */
+  | "LOCKED"
   | "REVISION_COMPACTED"
   | "REVISION_IN_FUTURE";
 

@@ -60,8 +60,6 @@ export type ReplicaErrorCode =
   | "STALE_ADMISSION"
   /** Nothing was proposed, because a shard that the request needs is leaderless or unreachable. */
   | "SHARD_UNAVAILABLE"
-  /** An atomic request touches several partitions; nothing was proposed. */
-  | "CROSS_PARTITION"
   /** A request to configure shards or to move a range is invalid, or not possible now. */
   | "SHARDING_INVALID"
   | "SHARDING_CONFLICT";

@@ -40,11 +40,6 @@ export interface Consistency {
   readonly revision: number | null;
   /** How outdated the data of a stale read may be, or null for a linearizable read. */
   readonly stale: StaleLimit | null;
-  /**
-   * If true, a read of one key returns a revision that covers all writes with that key as their
-   * prefix, even on other shards. Kubernetes gets a resource type's latest revision this way.
-   */
-  readonly coversDirectory?: boolean;
 }
 
 /**

@@ -2,7 +2,7 @@
  * A node's periodic background work. At each tick it trims the log. The leader also checks the
  * replicas for corruption, compacts the history, and transfers leadership if its disk stalls.
  */
-import { type Command, revisionStride, toRevision } from "../kv/index.ts";
+import { type Command, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckOptions } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
@@ -189,9 +189,9 @@ export class Housekeeping {
   }
 
   #compactHistory(nowMs: number): void {
-    const { revision, compactRevision, settings } = this.#options.state();
+    const { revision, compactRevision } = this.#options.state();
     const { historyKeptRevisions } = this.#limits;
-    const target = revision - historyKeptRevisions * revisionStride(settings);
+    const target = revision - historyKeptRevisions;
     if (historyKeptRevisions === 0 || target <= compactRevision) return;
     const command: Command = { type: "compact", revision: toRevision(target) };
     this.#historyCheck.begin(nowMs, this.#options.propose(command));

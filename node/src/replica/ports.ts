@@ -486,6 +486,4 @@ export interface OtherShards {
   members(): readonly MemberAnnouncement[];
   /** Reports whether other shards may have values encrypted with this node's older keys. */
   needOlderKeys(): boolean;
-  /** Asks shard 0 how many ms a lease has left. 0 means that its end is already committed. */
-  remainingMs(lease: bigint): Promise<number>;
 }

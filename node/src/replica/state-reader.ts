@@ -7,6 +7,8 @@ import type {
   IdempotencyRecord,
   KeyRange,
   KvRecord,
+  PreparedPart,
+  QueuedDecision,
   Revision,
   ShardState,
   StoredEvent,
@@ -107,6 +109,10 @@ export interface StateReader {
   idempotencyRecord(number: number): IdempotencyRecord | undefined;
   /** Synchronously reads about `max` idempotency records, starting at the number `from`. */
   idempotencyRecords(from: number, max: number): RecordPage;
+  /** Synchronously reads up to `max` decisions for a shard that follow the revision `after`. */
+  decisions(shard: number, after: number, max: number): readonly QueuedDecision[];
+  /** Synchronously reads a part that this shard has prepared. */
+  preparedPart(id: number): PreparedPart | undefined;
   /** Returns the sizes of the first `max` keys of a range, without reading large values. */
   sizes(range: KeyRange, max: number): Promise<readonly KeySize[]>;
   /** Reads from storage how far the log is applied, so it's never behind an earlier read. */

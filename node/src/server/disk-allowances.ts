@@ -36,7 +36,14 @@ export function bytesStoredBy(command: Command): number {
       return allPuts(command).reduce((sum, put) => sum + bytesOfOne(put), 0);
     case "grantLease":
       return ROW_BYTES + command.owner.length;
+    case "shard":
+      if (!("part" in command.step)) return 0;
+      return command.step.part.writes.reduce(
+        (sum, { write }) => sum + (write.type === "put" ? bytesOfOne(write) : 0),
+        0,
+      );
     case "idempotent":
+    case "stamped":
       return bytesStoredBy(command.command);
     default:
       return 0;

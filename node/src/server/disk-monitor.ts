@@ -56,8 +56,14 @@ export function freeBytesFor(command: Command, reserve: number): number {
       return command.step.type === "finish" ? 0 : reserve;
     case "shard":
       if (command.step.type === "copy") return reserve;
-      return ["purge", "endGuest"].includes(command.step.type) ? reserve / DELETE_DIVISOR : 0;
+      if ("part" in command.step) {
+        const hasPut = command.step.part.writes.some(({ write }) => write.type === "put");
+        return hasPut ? reserve : reserve / DELETE_DIVISOR;
+      }
+      // A decision needs no free space, because nothing after it could be applied without it.
+      return command.step.type === "purge" ? reserve / DELETE_DIVISOR : 0;
     case "idempotent":
+    case "stamped":
       return freeBytesFor(command.command, reserve);
     case "delete":
     case "deleteRange":

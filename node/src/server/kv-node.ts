@@ -554,6 +554,7 @@ export class KvNode implements NodeService {
       admin: this.#adminHandler,
       logins: this.#loginsHandler,
       backup: async (action, deadlineMs) => JSON.stringify(await this.backup(action, deadlineMs)),
+      onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),
       usage: () => usage.local(),
       openSnapshot: () => this.openSnapshot(),
       freeBytes: () => monitor.spareBytes(),

@@ -1,12 +1,11 @@
 /** Makes an administrator's changes to the shard map. Any node can make them. */
 
+import { SHARD_RETAIN_MS_DEFAULT } from "@kvcluster/protocol";
 import {
-  findCut,
   fromBound,
   hasKeys,
   type Interval,
   isSameKey,
-  partitionOf,
   prefixInterval,
   SHARDS_MAX,
   type ShardEntry,
@@ -19,19 +18,19 @@ import { BOUND_LENGTH_MAX } from "./balancing/census.ts";
 import { sizeIn, survey } from "./balancing/survey.ts";
 import type { ShardsOptions } from "./ports.ts";
 import { readPlan } from "./recovery.ts";
-import { describePartition } from "./routing/routed-replica.ts";
 import { stateOf, type Topology } from "./routing/topology.ts";
 import { ShardClient } from "./rpc/shard-client.ts";
 import { TICK_MS } from "./tasks.ts";
 
 type Address = Omit<ShardEntry, "phase">;
 
+/** The wanted state of sharding. What is omitted stays as it is. */
 export interface ShardingSpec {
   /** The addresses of shards 1 and up. An existing shard that is omitted has its keys moved off. */
-  readonly shards: readonly Address[];
-  readonly prefixes: readonly string[];
-  readonly balances: boolean;
-  readonly retainMs: number;
+  readonly shards?: readonly Address[] | undefined;
+  readonly prefixes?: readonly string[] | undefined;
+  readonly balances?: boolean | undefined;
+  readonly retainMs?: number | undefined;
 }
 
 /** The longest pause between attempts to recover lost shards, so concurrent ones can finish. */
@@ -74,20 +73,14 @@ export async function updateMap(
   throw new ReplicaError("DEADLINE_EXCEEDED", "the shard map kept changing; nothing was changed");
 }
 
-/** Validates sorted partition prefixes. @throws ReplicaError SHARDING_INVALID */
+/** Validates sorted hints. @throws ReplicaError SHARDING_INVALID */
 export function checkPrefixes(prefixes: readonly string[]): void {
   for (const [at, prefix] of prefixes.entries()) {
     if (prefix.length > BOUND_LENGTH_MAX / 2)
       throw invalid(`a prefix has more than ${BOUND_LENGTH_MAX / 2} bytes`);
-    if (prefix === prefixes[at - 1]) throw invalid(`the prefix ${quote(prefix)} is declared twice`);
+    if (prefix === prefixes[at - 1]) throw invalid(`the prefix ${quote(prefix)} is listed twice`);
     if (prefix !== "" && !prefix.endsWith("/"))
       throw invalid(`the prefix ${quote(prefix)} must end with "/"`);
-    const outer = partitionOf(prefixes.slice(0, at), prefix);
-    if (outer.isDefault || outer.start === prefix) continue;
-    throw invalid(
-      `the prefix ${quote(prefix)} would cut the partition ${quote(outer.start)}: ` +
-        "declare that as a prefix, too",
-    );
   }
 }
 
@@ -101,31 +94,29 @@ export class ShardAdmin {
     this.#topology = topology;
   }
 
-  /** Sets the store's shards and partition prefixes. Keys then move in the background. */
+  /** Sets the store's shards and hints. Keys then move in the background. */
   async configure(spec: ShardingSpec, deadlineMs: number): Promise<void> {
     const topology = this.#topology;
     const deadline = topology.deadline(deadlineMs);
-    const wantedPrefixes = spec.prefixes.toSorted();
-    checkPrefixes(wantedPrefixes);
+    const prefixes = spec.prefixes?.toSorted();
+    checkPrefixes(prefixes ?? []);
     const { home } = topology;
-    const ids = [home.clusterId, ...spec.shards.map(({ clusterId }) => clusterId)];
+    const ids = [home.clusterId, ...(spec.shards ?? []).map(({ clusterId }) => clusterId)];
     if (ids.length > SHARDS_MAX) throw invalid(`a store has at most ${SHARDS_MAX} shards`);
     if (new Set(ids).size < ids.length) throw invalid("two shards have the same cluster ID");
-    if (ids.length > 1 && wantedPrefixes.length === 0) {
-      throw invalid('declare at least one prefix; "" makes each top-level directory a partition');
-    }
     // A new shard finds its store through the shard map, so create the map first.
     await updateMap(topology, deadline, async (map) => {
       if (map.shards.length > 1) return null;
       await this.#checkMembers(home, deadline);
       return {
+        ...(map.version === 0 && { retainMs: SHARD_RETAIN_MS_DEFAULT }),
         shards: [
           { clusterId: home.clusterId, members: home.report?.members ?? [], phase: "active" },
         ],
       };
     });
     await updateMap(topology, deadline, async (map) => {
-      const shards = entriesFor(map, spec);
+      const shards = spec.shards === undefined ? map.shards : entriesFor(map, spec.shards);
       checkNames(shards);
       const added = shards.slice(map.shards.length);
       await Promise.all(
@@ -133,15 +124,13 @@ export class ShardAdmin {
           this.#enlist({ ...entry, number: map.shards.length + at }, deadline),
         ),
       );
-      const goal = map.goal !== null && map.goal.to < ids.length ? map.goal : null;
-      const prefixes = map.shards.length === 1 ? wantedPrefixes : map.prefixes;
+      const isLeaving = map.goal !== null && shards[map.goal.to]?.phase === "draining";
       return {
         shards,
-        prefixes,
-        wantedPrefixes,
-        goal,
-        balances: spec.balances,
-        retainMs: spec.retainMs,
+        prefixes: prefixes ?? map.prefixes,
+        goal: isLeaving ? null : map.goal,
+        balances: spec.balances ?? map.balances,
+        retainMs: spec.retainMs ?? map.retainMs,
       };
     });
   }
@@ -321,8 +310,8 @@ export class ShardAdmin {
   }
 }
 
-function entriesFor(map: ShardMap, spec: ShardingSpec): readonly ShardEntry[] {
-  const wanted = spec.shards.map(({ clusterId, members }, at): ShardEntry => {
+function entriesFor(map: ShardMap, addresses: readonly Address[]): readonly ShardEntry[] {
+  const wanted = addresses.map(({ clusterId, members }, at): ShardEntry => {
     const known = map.shards[at + 1];
     if (known !== undefined && known.clusterId !== clusterId) {
       throw conflict(
@@ -352,15 +341,6 @@ function checkMove(map: ShardMap, goal: NonNullable<ShardMap["goal"]>): void {
       `there is no shard ${goal.to}: the highest is ${Math.max(0, map.shards.length - 1)}`,
     );
   if (phase === "draining") throw conflict(`shard ${goal.to} is draining`);
-  const cut = findCut(map.prefixes, goal) ?? findCut(map.wantedPrefixes, goal);
-  if (cut?.isDefault) {
-    const declared = map.wantedPrefixes.map(quote).join(", ");
-    throw invalid(
-      `${quote(goal.start)} isn't within a declared prefix (${declared}), so it stays on shard 0`,
-    );
-  }
-  if (cut !== null)
-    throw invalid(`the move would cut the partition ${describePartition(cut)}: move all of it`);
   if (map.goal !== null)
     throw conflict(`${quote(map.goal.start)} is still moving: wait for it, or cancel it`);
 }

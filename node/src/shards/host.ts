@@ -1,52 +1,62 @@
 /** Executes calls on the local replica, for this node's router and for those of other nodes. */
-import { clip, keysRead, overlaps, prefixInterval, type ShardMember } from "../kv/index.ts";
+import { type CommandResult, type CopiedBatch, isParticipant, type Revision, toRevision, clip, keysRead, overlaps, prefixInterval, type ShardMember } from "../kv/index.ts";
 import {
   announcementOf,
+  type CurrentRecord,
+  codeOf,
   Deadline,
+  type EventsResult,
+  type ShardPosition,
   type GetResult,
   ReplicaError,
   type ReplicaPort,
   type ScanRequest,
   type ScanResult,
-  sleep,
-  tolerate,
 } from "../replica/index.ts";
 import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
+import { WritePacer } from "./moves/pacer.ts";
+import { reserve } from "./ordering/sequencer.ts";
+import { type Proposal, Stamper, takesRevision } from "./ordering/stamper.ts";
+import type { ShardClient } from "./rpc/shard-client.ts";
 import { readBatch } from "./moves/read-batch.ts";
 import type { QuotaUsage, ShardsOptions } from "./ports.ts";
-import { type Handlers, REPORT_MS, type Report, type RequestOf } from "./rpc/calls.ts";
+import { type Handlers, type LocalShard, REPORT_MS, type Report, type RequestOf, type ResponseOf } from "./rpc/calls.ts";
 import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
 import { Signal } from "./tasks.ts";
 
-/** Requests to raise this shard's revision are batched into one log entry per this interval. */
-const ADVANCE_MS = 10;
 /** Maximum range scans that this member runs at once for routed requests, to bound memory. */
 const SCANS_MAX = 4;
 const GET_AT_BYTES_MAX = 256 * 1024;
 
-export class Host {
+export class Host implements LocalShard {
+  readonly stamper: Stamper;
   readonly handlers: Handlers;
   readonly snapshots: OpenSnapshots;
   readonly #options: ShardsOptions;
+  readonly #pacer: WritePacer;
   readonly #applied = new Signal();
   readonly #scanEnded = new Signal();
   #scans = 0;
-  #advancing: Promise<void> | null = null;
-  #advancedAtMs = Number.NEGATIVE_INFINITY;
-  #wantedRevision = 0;
 
-  constructor(options: ShardsOptions) {
+  /** @param home returns shard 0. It's first called when this replica serves a call. */
+  constructor(options: ShardsOptions, home: () => ShardClient) {
     this.#options = options;
+    this.stamper = new Stamper(options, home, () => this.#applied.notify());
+    this.#pacer = new WritePacer(options.runtime);
     const port = (): ReplicaPort => options.port(null);
     const load = new LoadMeter(options.runtime);
     const census = new CensusTaker(options);
     this.snapshots = new OpenSnapshots(options);
     this.handlers = {
-      propose: ({ command, writer }, deadlineMs) => {
-        if (writer !== null) load.record(() => keysRead(command)[0]);
-        return options.port(writer).propose(command, deadlineMs);
+      propose: (proposal, deadlineMs) => {
+        if (proposal.writer !== null) load.record(() => keysRead(proposal.command)[0]);
+        if (this.#pacer.isActive) return this.#proposePaced(proposal, deadlineMs);
+        return this.#propose(proposal, deadlineMs);
       },
+      prepare: (request, deadlineMs) => this.#prepare(request, deadlineMs),
+      reserve: (request, deadlineMs) => reserve(options, request, deadlineMs),
+      sync: (_, deadlineMs) => this.#sync(deadlineMs),
       readBarrier: (_, deadlineMs) =>
         port()
           .readBarrier(deadlineMs)
@@ -57,16 +67,15 @@ export class Host {
       },
       get: (key, deadlineMs) => {
         load.record(() => key);
-        return port().get(key, deadlineMs);
+        return this.#isParticipant() ? this.#get(key, deadlineMs) : port().get(key, deadlineMs);
       },
       getMany: (keys) => port().getMany(keys),
-      getAt: (request) => getEach(port(), request),
+      getAt: (request) => this.#getEach(request),
       scan: (request) => {
         load.record(() => request.start);
-        return this.#scan(request);
+        return this.#scan({ ...request, revision: this.#lowered(request.revision) });
       },
-      events: ({ from, bytesMax }) => port().events(from, bytesMax),
-      advance: (revision, deadlineMs) => this.#advance(revision, deadlineMs),
+      events: (request) => this.#events(request),
       awaitRevision: (revision) => this.#awaitRevision(revision),
       getLeases: (ids) => port().getLeases(ids),
       listLeases: ({ from, max }) => port().listLeases(from, max),
@@ -74,10 +83,7 @@ export class Host {
       leasedKeys: ({ id, from, max }) => port().leasedKeys(id, from, max),
       timeToLive: (query, deadlineMs) => port().timeToLive(query, deadlineMs),
       idempotencyRecord: (number) => port().idempotencyRecord(number),
-      readBatch: async (request, deadlineMs) => {
-        await port().readBarrier(deadlineMs);
-        return await readBatch(port(), options.driver().reader, request);
-      },
+      readBatch: (request, deadlineMs) => this.#readBatch(request, deadlineMs),
       census: () => census.take(),
       load: async () => load.recent(),
       usage: async () => {
@@ -94,9 +100,17 @@ export class Host {
     };
   }
 
-  /** Wakes the waiting calls. Call it after each applied batch, and at each tick. */
-  wake(): void {
+  /** Wakes the waiting calls. Call it after each applied batch. */
+  onApplied(): void {
     this.#applied.notify();
+    this.stamper.onApplied();
+  }
+
+  tick(): void {
+    this.#applied.notify();
+    this.stamper.tick();
+    this.#pacer.tick();
+    this.snapshots.tick();
   }
 
   members(): readonly ShardMember[] {
@@ -152,8 +166,89 @@ export class Host {
     });
   }
 
-  get #revision(): number {
-    return this.#options.driver().status().state.revision;
+  position(): ShardPosition {
+    const position = this.#options.driver().reader.position();
+    const { closed } = this.stamper;
+    return closed > position.revision ? { ...position, revision: closed } : position;
+  }
+
+  /** Whether this replica takes its revisions from shard 0. A new cluster doesn't yet. */
+  #isParticipant(): boolean {
+    return isParticipant(this.#options.driver().position().state.settings.sharding);
+  }
+
+  /**
+   * Returns the revision to read the replica at. A router asks only for closed revisions, and the
+   * state at one that is above the replica's own is the latest state.
+   */
+  #lowered<T extends Revision | null>(revision: T): T | Revision {
+    if (revision === null || !this.#isParticipant()) return revision;
+    const driver = this.#options.driver();
+    if (revision <= driver.position().state.revision) return revision;
+    return toRevision(Math.min(revision, driver.reader.position().revision));
+  }
+
+  #propose(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
+    const { command, writer } = proposal;
+    const isOrdered = this.#isParticipant() && takesRevision(command);
+    if (isOrdered) return this.stamper.propose(proposal, deadlineMs);
+    return this.#options.port(writer).propose(command, deadlineMs);
+  }
+
+  async #proposePaced(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
+    const deadline = new Deadline(this.#options.runtime, deadlineMs);
+    await this.#pacer.admit(proposal.command, deadline);
+    return await this.#propose(proposal, deadline.leftMs);
+  }
+
+  async #prepare(request: RequestOf<"prepare">, deadlineMs: number): Promise<ResponseOf<"prepare">> {
+    const { command, waits } = request;
+    if (command.type !== "shard" || command.step.type !== "prepare")
+      throw new Error(`a ${command.type} can't be prepared`);
+    const deadline = new Deadline(this.#options.runtime, deadlineMs);
+    await this.#pacer.admit(command, deadline);
+    const result = await this.stamper.propose(request, deadline.leftMs, waits).catch((error) => {
+      // A prepared part has no effect by itself, so this call can be repeated.
+      if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
+      throw new ReplicaError("NO_LEADER", "it's unknown whether the part was prepared");
+    });
+    if (result.type !== "settings") return { result, vote: null };
+    const part = this.#options.driver().reader.preparedPart(command.step.id);
+    if (part !== undefined) return { result, vote: part };
+    const expired = { type: "failed", code: "CONFLICT", current: toRevision(0) } as const;
+    return { result: { ...expired, revision: result.revision }, vote: null };
+  }
+
+  async #sync(deadlineMs: number): Promise<null> {
+    if (this.#isParticipant()) await this.stamper.barrier(deadlineMs);
+    else await this.#options.port(null).readBarrier(deadlineMs);
+    return null;
+  }
+
+  async #get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
+    await this.stamper.barrier(deadlineMs);
+    const { closed } = this.stamper;
+    const { records, revision } = await this.#options.port(null).getMany([key]);
+    return { record: records[0], revision: Math.max(closed, revision) };
+  }
+
+  async #events({ from, bytesMax, closed }: RequestOf<"events">): Promise<EventsResult> {
+    const { revision } = this.#options.driver().reader.position();
+    const result = await this.#options.port(null).events(from, bytesMax);
+    if (result.type === "compacted" || result.next.sub > 0) return result;
+    // No event lies between the replica's revision and a higher one that is closed.
+    const isAtEnd = result.next.revision > revision && result.next.revision <= closed;
+    return isAtEnd ? { ...result, next: { revision: toRevision(closed + 1), sub: 0 } } : result;
+  }
+
+  async #readBatch(request: RequestOf<"readBatch">, deadlineMs: number): Promise<CopiedBatch | null> {
+    const port = this.#options.port(null);
+    const { reader } = this.#options.driver();
+    await port.readBarrier(deadlineMs);
+    const { revision } = reader.position();
+    const batch = await readBatch(port, reader, request);
+    if (batch !== null) this.#pacer.onBatch(request.range, batch.cursor.revision > revision);
+    return batch;
   }
 
   async #scan(request: ScanRequest): Promise<ScanResult> {
@@ -169,54 +264,30 @@ export class Host {
     }
   }
 
-  async #advance(revision: number, deadlineMs: number): Promise<null> {
-    this.#wantedRevision = Math.max(this.#wantedRevision, revision);
-    while (this.#revision < revision) {
-      this.#advancing ??= this.#proposeAdvance(deadlineMs).finally(() => {
-        this.#advancing = null;
-      });
-      await this.#advancing;
-    }
-    return null;
-  }
 
-  async #proposeAdvance(deadlineMs: number): Promise<void> {
-    const { runtime } = this.#options;
-    const waitMs = this.#advancedAtMs + ADVANCE_MS - runtime.monotonicMs();
-    if (waitMs > 0) await sleep(runtime, waitMs);
-    this.#advancedAtMs = runtime.monotonicMs();
-    const step = { type: "advance", revision: this.#wantedRevision } as const;
-    const result = await this.#options
-      .port(null)
-      .propose({ type: "shard", step }, deadlineMs)
-      .catch(tolerate);
-    // Report any failure as NO_LEADER, since advancing the revision is safe to retry.
-    if (result?.type !== "settings")
-      throw new ReplicaError("NO_LEADER", "it couldn't advance its revision");
-  }
 
   async #awaitRevision(revision: number): Promise<null> {
     const deadline = new Deadline(this.#options.runtime, REPORT_MS.leader);
-    while (this.#revision <= revision && !deadline.hasPassed) await this.#applied.wait();
+    const reached = (): number =>
+      Math.max(this.stamper.closed, this.#options.driver().position().state.revision);
+    while (reached() <= revision && !deadline.hasPassed) await this.#applied.wait();
     return null;
+  }
+
+  async #getEach({ reads, window }: RequestOf<"getAt">): Promise<readonly GetResult[]> {
+    const port = this.#options.port(null);
+    const results: GetResult[] = [];
+    let bytes = 0;
+    for (const { key, revision } of reads) {
+      const result = await port.getAt(key, this.#lowered(revision), window);
+      results.push(result);
+      bytes += result.type === "found" ? result.record.value.length : 0;
+      if (bytes >= GET_AT_BYTES_MAX) break;
+    }
+    return results;
   }
 }
 
 function rejectAdmin(): Promise<never> {
   return Promise.reject(new ReplicaError("STARTING", "this node serves no forwarded requests"));
-}
-
-async function getEach(
-  port: ReplicaPort,
-  { reads, window }: RequestOf<"getAt">,
-): Promise<readonly GetResult[]> {
-  const results: GetResult[] = [];
-  let bytes = 0;
-  for (const { key, revision } of reads) {
-    const result = await port.getAt(key, revision, window);
-    results.push(result);
-    bytes += result.type === "found" ? result.record.value.length : 0;
-    if (bytes >= GET_AT_BYTES_MAX) break;
-  }
-  return results;
 }

@@ -4,7 +4,7 @@
  */
 
 export { findHotspots } from "./balancing/balancer.ts";
-export { hasNewPrefixes, isSettled } from "./balancing/coordinator.ts";
+export { isSettled } from "./balancing/coordinator.ts";
 export { loadIn, type Survey, sizeIn, survey } from "./balancing/survey.ts";
 export type {
   AdminHandler,
@@ -18,7 +18,6 @@ export type {
   ShardNetwork,
   ShardsOptions,
 } from "./ports.ts";
-export type { DryRunClient } from "./routing/dry-run.ts";
 export { Feed } from "./routing/feed.ts";
 export type { RoutedRequest } from "./routing/routed-replica.ts";
 export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";

@@ -2,6 +2,7 @@
 import type { ShardMember } from "../kv/index.ts";
 import type {
   ClientIdentity,
+  ExpiredLease,
   PrefixUsage,
   ReplicaPort,
   ReplicaService,
@@ -90,6 +91,8 @@ export interface ShardsOptions {
   readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
   /** Returns a page of this node's login token renewals, for a node of another shard. */
   readonly logins?: ((cursor: string) => RenewalPage) | undefined;
+  /** Called on the leader when this shard has deleted its keys of an expired lease. */
+  readonly onLeaseExpired?: (expired: ExpiredLease) => void;
   /** Returns each quota's usage on this node, including keys that its shard doesn't own. */
   usage(): readonly QuotaUsage[];
   /** Opens a backup of the local replica. */

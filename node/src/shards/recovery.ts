@@ -59,12 +59,6 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const replaced = shards.filter((one) => isReplacement(before, one)).map(({ number }) => number);
   if (replaced.length === 0) return { replaced, steps: [], incomplete: [] };
   const intact = shards.filter(({ number }) => !replaced.includes(number));
-  // First cancel range moves between surviving shards, since shard 0 may be unable to do it.
-  const cancels = intact.flatMap(({ state: { incoming } }) => {
-    if (incoming === null || replaced.includes(incoming.move.from)) return [];
-    return { shard: incoming.move.from, step: { type: "cancel", move: incoming.move.id } } as const;
-  });
-  if (cancels.length > 0) return { replaced, steps: cancels, incomplete: [] };
   const { states, incomplete } = restoreShards(
     shards.map(({ state }) => state),
     intact.map(({ number }) => number),
@@ -78,7 +72,8 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
     const ranges = (states[number]?.owned ?? []).map(({ start, end }) => ({ start, end }));
     const map = number === 0 ? { ...restored, version } : restored;
     const expected = fingerprintOf(state);
-    const step = { type: "reset", expected, ranges, revision, map, move: version } as const;
+    const isOrdered = !replaced.includes(0) && !replaced.includes(number);
+    const step = { type: "reset", expected, ranges, revision, map, move: version, isOrdered } as const;
     return { shard: number, step };
   });
   const entries = shards.map(({ clusterId, members, phase }) => ({ clusterId, members, phase }));

@@ -15,21 +15,23 @@ import { Coordinator } from "./balancing/coordinator.ts";
 import { Host } from "./host.ts";
 import { Mover } from "./moves/mover.ts";
 import type { ShardsOptions } from "./ports.ts";
-import { DryRun } from "./routing/dry-run.ts";
+import { Participant } from "./ordering/participant.ts";
+import { confirmDecisions, hurryDecisions } from "./ordering/sequencer.ts";
+import type { Router } from "./routing/spanning-write.ts";
 import { ShardedLeases } from "./routing/leases.ts";
 import { Reads } from "./routing/reads.ts";
-import { RoutedReplica, type RoutedRequest, type Router } from "./routing/routed-replica.ts";
+import { RoutedReplica, type RoutedRequest } from "./routing/routed-replica.ts";
 import { stateOf, Topology } from "./routing/topology.ts";
 import { REPORT_MS, type Report } from "./rpc/calls.ts";
 import { ShardServer } from "./rpc/server.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 import { Backups } from "./snapshots/backups.ts";
-import { BACKGROUND_MS, Signal, TICK_MS } from "./tasks.ts";
+import { BACKGROUND_MS, CLOCK_MS, Signal, TICK_MS } from "./tasks.ts";
 
 /** Summarizes a shard's progress in range moves. A change is reported to other nodes at once. */
 function milestoneOf(state: ShardState): string {
   const { map, frozen, decided, incoming, adopted, garbage, floor, pausedAt } = state;
-  const move = [incoming?.move.id, frozen?.revision, decided.move, adopted, garbage.length];
+  const move = [incoming?.move.id, frozen?.revision, frozen?.settledAt, decided.move, adopted, garbage.length];
   return [map.version, floor, pausedAt, ...move].join();
 }
 
@@ -49,7 +51,6 @@ export class Shards implements Router, OtherShards {
   readonly topology: Topology;
   readonly reads: Reads;
   readonly leases: ShardedLeases;
-  readonly dryRun: DryRun;
   readonly admin: ShardAdmin;
   readonly backups: Backups;
   readonly #host: Host;
@@ -65,12 +66,11 @@ export class Shards implements Router, OtherShards {
   /** Creates the sharding components. They don't use the local replica until `start`. */
   constructor(options: ShardsOptions) {
     this.options = options;
-    this.#host = new Host(options);
-    this.#server = new ShardServer(options, this.#host.handlers);
+    this.#host = new Host(options, () => this.topology.home);
+    this.#server = new ShardServer(options, this.#host);
     this.topology = new Topology(options, this.#host);
     this.reads = new Reads(this.topology);
-    this.leases = new ShardedLeases(this.topology, this.reads);
-    this.dryRun = new DryRun(options);
+    this.leases = new ShardedLeases(this.topology);
     this.admin = new ShardAdmin(options, this.topology);
     this.backups = new Backups(options, this.topology);
     this.#coordinator = new Coordinator(options, this.topology);
@@ -84,12 +84,21 @@ export class Shards implements Router, OtherShards {
     const mover = new Mover(this.options, this.topology);
     const { topology } = this;
     const steps = [() => mover.stepOwn(), () => mover.stepAsTarget()];
-    steps.push(() => this.backups.endOverduePause());
-    if (shard === 0) steps.push(() => this.#coordinator.step());
-    const tasks = steps.map((step) => async () => !topology.isDetached && step());
-    // Keep following the other shards' revision even after removal, as clients may still connect.
-    tasks.push(() => mover.followClock());
-    for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
+    steps.push(() => mover.followCompaction());
+    if (shard === 0) {
+      steps.push(() => this.#coordinator.step());
+      steps.push(() => this.backups.endOverduePause());
+      steps.push(() => confirmDecisions(this.options, topology));
+    } else {
+      const participant = new Participant(this.options, topology);
+      steps.push(() => participant.expireParts());
+      steps.push(() => participant.checkGuests());
+      steps.push(() => this.#followClock());
+    }
+    for (const step of steps) {
+      const task = async (): Promise<boolean> => !topology.isDetached && (await step());
+      this.#lead(task).catch((error: Error) => runtime.fatal(error));
+    }
   }
 
   /** Announces this node's shutdown to other nodes, and waits for their writes in flight. */
@@ -115,14 +124,15 @@ export class Shards implements Router, OtherShards {
   /** Wakes waiting requests and publishes sharding changes. Call it after each applied batch. */
   onApplied(): void {
     this.#usage = null;
-    this.#host.wake();
-    const { sharding } = this.options.driver().status().state.settings;
+    this.#host.onApplied();
+    hurryDecisions(this.options, this.topology);
+    const { sharding } = this.options.driver().position().state.settings;
     if (sharding === this.#applied && this.topology.own.position.index > 0) return;
     this.#applied = sharding;
     this.#publish();
   }
 
-  /** Routes a request to its shards. @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
+  /** Routes a request to its shards. @throws ReplicaError NOT_BOOTSTRAPPED */
   port(request: RoutedRequest): ReplicaPort {
     return new RoutedReplica(this, request);
   }
@@ -191,7 +201,7 @@ export class Shards implements Router, OtherShards {
     const flush = { command: { type: "reject", code: "CONFLICT" }, writer: null } as const;
     const refresh = async (shard: ShardClient): Promise<void> => {
       try {
-        await (flushes ? shard.call("propose", flush, deadline) : shard.readBarrier(deadline));
+        await (flushes ? shard.call("propose", flush, deadline) : shard.sync(deadline));
         if (shard !== topology.own) await shard.refreshUsage(deadline);
       } catch (error) {
         if (!shard.isDown) throw error;
@@ -226,9 +236,6 @@ export class Shards implements Router, OtherShards {
     return this.topology.shards.length === 0 || !this.#others.every(isDone);
   }
 
-  remainingMs(lease: bigint): Promise<number> {
-    return this.leases.remainingMs(lease);
-  }
 
   get #others(): readonly ShardClient[] {
     return this.topology.shards.filter((shard) => shard !== this.topology.own);
@@ -236,10 +243,18 @@ export class Shards implements Router, OtherShards {
 
   #tick(): void {
     this.#usage = null;
-    this.#host.wake();
+    this.#host.tick();
     this.#publish();
     this.topology.tick();
-    this.#host.snapshots.tick();
+    hurryDecisions(this.options, this.topology);
+  }
+
+  /** Brings an idle shard's log up to the store's revision, once a second. */
+  async #followClock(): Promise<boolean> {
+    const { state } = this.options.driver().position();
+    if (state.revision !== this.topology.home.position.revision) await this.#host.stamper.logClosed();
+    await sleep(this.options.runtime, CLOCK_MS);
+    return false;
   }
 
   /** Sends this shard's status to the nodes that route to it, if it changed or a report is due. */

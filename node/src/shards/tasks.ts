@@ -4,6 +4,8 @@
 export const TICK_MS = 50;
 /** The deadline of a call that no client is waiting for. */
 export const BACKGROUND_MS = 5000;
+/** How often an idle shard catches up with the store's revision and compaction. */
+export const CLOCK_MS = 1000;
 /** The default deadline of a read. A dead connection ends the read much earlier. */
 export const READ_MS = 60_000;
 

@@ -147,10 +147,11 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Maintenance/Status": unary([StatusRequest, StatusResponse], status, forClients),
   "/etcdserverpb.Maintenance/Alarm": unary(
     [AlarmRequest, AlarmResponse],
-    (_, call) => ({
-      header: headerOf(call),
-      alarms: [],
-    }),
+    // `etcdctl endpoint health` reads one key and the alarms, so this is where it sees other shards.
+    async (_, call) => {
+      await call.service.gate.checkShards(callerOf(call));
+      return { header: headerOf(call), alarms: [] };
+    },
     forClients,
   ),
   // Defragment does nothing, because RocksDB compacts its files by itself.

@@ -6,138 +6,90 @@
 import type { RestoreTarget } from "@kvcluster/protocol";
 import { ByteReader } from "../../codec/index.ts";
 import {
-  ALL_KEYS,
   covers,
   fingerprintOf,
   firstShardState,
   isSharded,
-  newestMap,
-  overlaps,
   restoreShards,
   type ShardState,
   shardStateFormat,
 } from "../../kv/index.ts";
 import { type Catalog, CatalogReader } from "../catalog.ts";
 import { type StateSample, samplePath } from "../names.ts";
-import { DamageError, readObject, timeOf } from "../objects.ts";
-import { type Chain, chainsOf, compareTo, includes, notRestorable } from "../periods.ts";
+import { DamageError, readObject } from "../objects.ts";
+import { chainsOf, includes, notRestorable } from "../periods.ts";
 import { type Archive, ArchiveError } from "../ports.ts";
 import { type StoreCatalog, shardDirectoryOf } from "../store-catalog.ts";
-import { listSegments, readLog } from "./downloads.ts";
+import type { StateSummary } from "../../replica/index.ts";
 
 export interface RestoredShard {
   readonly catalog: Catalog;
   /** The key ranges and shard map that this shard is restored with. Undefined if unsharded. */
   readonly state: ShardState | undefined;
-  /** A hash of the key ranges that the shard should own after a restore to a point in time. */
-  readonly fingerprint?: string;
+  /** Where this shard's replay ends. All shards of a sharded store stop at one revision. */
+  readonly target: RestoreTarget;
 }
 
 export interface LayoutRequest {
   readonly archive: Archive;
   readonly store: StoreCatalog;
   readonly target: RestoreTarget;
-  /** Replays a shard's archive to the restore target, and returns its sharding state. */
-  replay(catalog: Catalog): Promise<ShardState | undefined>;
+  /** Replays a shard's archive up to a target, and returns its state there. */
+  replay(catalog: Catalog, target: RestoreTarget): Promise<Pick<StateSummary, "revision" | "settings">>;
 }
 
 /** Derives a restore's layout. @returns the shards by number @throws ArchiveError */
-export async function readLayout(request: LayoutRequest): Promise<readonly RestoredShard[]> {
-  const { archive, store, target } = request;
-  const home = await stateAt(request, store.home);
-  if (home === undefined || !isSharded(home)) return [{ catalog: store.home, state: undefined }];
+export async function readLayout(asked: LayoutRequest): Promise<readonly RestoredShard[]> {
+  const { archive, store } = asked;
+  const target = await commonTarget(asked);
+  const request = { ...asked, target };
+  const home = target.type === "time" ? undefined : await stateAt(request, store.home);
+  if (home === undefined || !isSharded(home))
+    return [{ catalog: store.home, state: undefined, target }];
+  const { map } = home;
   const shards = [{ catalog: store.home, state: home }];
-  let { map } = home;
-  for (let entry = map.shards[1]; entry !== undefined; entry = map.shards[shards.length]) {
-    const directory = shardDirectoryOf(store, entry.clusterId);
+  for (const { clusterId } of map.shards.slice(1)) {
+    const directory = shardDirectoryOf(store, clusterId);
     const catalog =
       store.catalogs.get(directory) ?? (await new CatalogReader(archive.store, directory).read());
     const state = (await stateAt(request, catalog)) ?? firstShardState(shards.length, map);
     shards.push({ catalog, state });
-    if (shards.length < map.shards.length) continue;
-    // Keep adding shards to the restore until every key has an owner. At the restore point, keys
-    // may have moved to a shard that shard 0's copy of the shard map doesn't list yet.
-    const known = finishMoves(shards.map((one) => one.state));
-    if (
-      covers(
-        known.flatMap(({ owned }) => owned),
-        ALL_KEYS,
-      )
-    )
-      break;
-    const larger = known.map((one) => one.map).filter((one) => one.shards.length > shards.length);
-    map = newestMap([map, ...larger]);
   }
   // Set the shard map's version to 1, so that all restore processes derive the same map. An idle
   // store can change the version without a new revision.
-  const states = shards.map(({ state }) => ({ ...state, map: { ...map, version: 1 } }));
-  const prefixes = [...new Set(shards.flatMap(({ state }) => state.map.prefixes))].sort();
-  const settled = (target.type === "time" ? states : finishMoves(states)).map((one) => ({
-    ...one,
-    map: { ...one.map, prefixes },
-  }));
-  const restored = restoreShards(settled);
+  const restored = restoreShards(
+    shards.map(({ state }) => ({ ...state, map: { ...map, version: 1 } })),
+  );
   if (restored.incomplete.length > 0) {
-    const why =
-      "a range was moving at that moment, and the shards' clocks disagree about its owner";
-    throw new ArchiveError("ARCHIVE_GAP", `${why}: restore to a revision or to another time`);
+    const why = "no shard owns some keys at that point, because a shard had lost data";
+    throw new ArchiveError("ARCHIVE_GAP", `${why}: restore to another point`);
   }
-  return shards.map(({ catalog, state }, number) => ({
-    catalog,
-    state: restored.states[number],
-    ...(target.type === "time" && { fingerprint: fingerprintOf(state) }),
-  }));
+  return shards.map(({ catalog }, number) => ({ catalog, state: restored.states[number], target }));
 }
 
 /**
- * Decides which shard owns each key range that was moving at the restore point. The destination
- * shard gets the range if the source had already given it up, which it does only after a complete
- * copy. An ownerless range goes to the destination of the last move that its source had decided.
+ * Converts a time to the revision that shard 0 had then, if the store was sharded. The shards' own
+ * clocks would split a write that spans them.
  */
-function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
-  const finished = [...states];
-  const moves = states.flatMap(({ incoming }) => incoming?.move ?? []);
-  for (const move of moves.sort((one, other) => other.id - one.id)) {
-    const { id, from, to, start, end } = move;
-    const state = states[to];
-    const isOwned = finished.some(({ owned }) => owned.some((one) => overlaps(one, move)));
-    if (state === undefined || isOwned || (states[from]?.decided.move ?? 0) < id) continue;
-    const tenure = { start, end, since: Number.MAX_SAFE_INTEGER, source: from, restsUntilMs: 0 };
-    finished[to] = { ...state, incoming: null, owned: [...state.owned, tenure] };
-  }
-  return finished;
-}
-
-/** Finds the last entry to replay for a time. It reads the entries, because clocks can jump. */
-async function indexAt(
-  { archive, target }: LayoutRequest,
-  catalog: Catalog,
-  { fulls, last }: Chain,
-): Promise<number> {
-  if (target.type !== "time") return last;
-  const start = fulls.findLast((one) => compareTo(one, target) <= 0)?.index ?? last;
-  for await (const { first, timeMs } of listSegments(archive, catalog, { after: start, last })) {
-    if (timeMs < target.timeMs) continue;
-    const after = Math.max(start, first - 1);
-    for await (const { entries } of readLog(archive, catalog, { after, last })) {
-      const later = entries.find((one) => timeOf(one) > target.timeMs);
-      if (later !== undefined) return later.index - 1;
-    }
-    break;
-  }
-  return last;
+async function commonTarget({ store, target, replay }: LayoutRequest): Promise<RestoreTarget> {
+  if (target.type !== "time" || store.home.samples.length === 0) return target;
+  const { revision, settings } = await replay(store.home, target);
+  if (!isSharded(settings.sharding)) return target;
+  const exact = { type: "revision", revision } as const;
+  if (store.periods.some((one) => includes(one, exact))) return exact;
+  throw notRestorable(store.periods, exact);
 }
 
 async function stateAt(request: LayoutRequest, catalog: Catalog): Promise<ShardState | undefined> {
-  const { archive, target, replay } = request;
+  const { archive, target } = request;
+  const replay = async (one: Catalog) => (await request.replay(one, target)).settings.sharding;
   const { samples, directory } = catalog;
   const chains = chainsOf(catalog);
   const chain = chains.findLast((one) => includes(one, target));
   if (chain === undefined) throw notRestorable(chains, target);
   if (samples.length === 0) return undefined;
-  const last = await indexAt(request, catalog, chain);
   const isReached = ({ index, revision }: StateSample["since"]): boolean =>
-    index <= last && (target.type !== "revision" || revision <= target.revision);
+    index <= chain.last && (target.type !== "revision" || revision <= target.revision);
   const base = samples.findLast(isReached);
   const later = samples.filter((one) => !isReached(one) && isReached(one.since));
   if (base === undefined) return later.length === 0 ? undefined : await replay(catalog);
@@ -161,11 +113,10 @@ async function stateAt(request: LayoutRequest, catalog: Catalog): Promise<ShardS
  * @throws ArchiveError ARCHIVE_DAMAGED if not, since keys could be lost
  */
 export function checkLayout(
-  { catalog, state, fingerprint }: RestoredShard,
+  { catalog, state }: RestoredShard,
   replayed: ShardState | undefined,
 ): void {
-  const isAssumed = !fingerprint || !replayed || fingerprint === fingerprintOf(replayed);
-  if (state === undefined ? !isSharded(replayed) : isAssumed && agrees(state, replayed)) return;
+  if (state === undefined ? !isSharded(replayed) : agrees(state, replayed)) return;
   const what = `objects in ${catalog.directory}/states are missing`;
   throw new ArchiveError("ARCHIVE_DAMAGED", `${what}: put them back, or restore another point`);
 }

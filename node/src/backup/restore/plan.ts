@@ -57,10 +57,11 @@ export async function planRestore(
 
 /** Plans a restore, and checks the keys of its backups and last segments. @throws ArchiveError */
 async function planBranch(reader: Reader, branch: Branch): Promise<RestorePlan> {
-  const { store, target, firstRevision } = branch;
+  const { store, firstRevision } = branch;
   const latest = store.periods.at(-1)?.to;
-  if (latest === undefined) throw notRestorable([], target);
-  const shards = await scratchLayout(reader, { store, target });
+  if (latest === undefined) throw notRestorable([], branch.target);
+  const shards = await scratchLayout(reader, { store, target: branch.target });
+  const target = shards[0]?.target ?? branch.target;
   for (const { catalog } of shards) {
     const { directory, fulls } = catalog;
     if (compareTo(latest, target) <= 0) await openLastSegment(reader, catalog).catch(ignoreDamage);
@@ -68,7 +69,7 @@ async function planBranch(reader: Reader, branch: Branch): Promise<RestorePlan> 
     if (full !== undefined)
       await readObject(reader, fullPath(directory, full), full).catch(ignoreDamage);
   }
-  const prefixes = (shards[0]?.state?.map.wantedPrefixes ?? []).map((one) =>
+  const prefixes = (shards[0]?.state?.map.prefixes ?? []).map((one) =>
     new TextDecoder().decode(fromBound(one)),
   );
   const fits = Buffer.byteLength(JSON.stringify(prefixes)) <= PREFIX_BYTES_MAX;

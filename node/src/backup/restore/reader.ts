@@ -58,9 +58,9 @@ export function layoutOf(
   { store, target }: Selection,
   state: ArchivedState,
 ): Promise<readonly RestoredShard[]> {
-  const replay = async (catalog: Catalog) => {
-    await state.advance(catalog, target);
-    return state.built.machine.summary.settings.sharding;
+  const replay = async (catalog: Catalog, until: RestoreTarget) => {
+    await state.advance(catalog, until);
+    return state.built.machine.summary;
   };
   return readLayout({ archive, store, target, replay });
 }
@@ -80,11 +80,7 @@ export async function scratchLayout(
   return await layoutOf(reader, selection, state).finally(() => state.close());
 }
 
-export async function buildShard(
-  state: ArchivedState,
-  shard: RestoredShard,
-  target: RestoreTarget,
-): Promise<void> {
-  await state.advance(shard.catalog, target);
+export async function buildShard(state: ArchivedState, shard: RestoredShard): Promise<void> {
+  await state.advance(shard.catalog, shard.target);
   checkLayout(shard, state.built.machine.summary.settings.sharding);
 }

@@ -97,10 +97,7 @@ async function restoreState(
   const { engine, sharding: chosen, ...lineage } = await source.build(path);
   try {
     const { summary } = StateMachine.open(engine);
-    // Mark all restored leases as older than the sharding, so ending one checks every shard.
-    const sharding = chosen
-      ? { ...chosen, shardedAt: summary.appliedIndex }
-      : restoreOnlyShard(summary.settings.sharding, request);
+    const sharding = chosen ?? restoreOnlyShard(summary.settings.sharding, request);
     return { state: found(engine, request, { ...summary, sharding, lineage }) };
   } finally {
     await engine.close();
@@ -144,14 +141,13 @@ function recoveryOf({ firstRevision = 0, isReadOnly = false }: Salvaged): Lineag
 
 /**
  * Returns the sharding state for a shard that is rebuilt from one member's data. The shard serves
- * no keys until the shard map lists its new cluster ID. Ending a restored lease checks every shard.
+ * no keys until the shard map lists its new cluster ID.
  */
 function salvageShard(
-  { settings: { sharding }, appliedIndex }: StateSummary,
+  { settings: { sharding } }: StateSummary,
   request: RestoreRequest,
 ): ShardState | undefined {
-  if (sharding === undefined || !isSharded(sharding)) return restoreOnlyShard(sharding, request);
-  return { ...sharding, shardedAt: appliedIndex };
+  return isSharded(sharding) ? sharding : restoreOnlyShard(sharding, request);
 }
 
 function found(
@@ -199,8 +195,7 @@ async function importState(
     return { state: found(engine, request, { ...summary, sharding, lineage }) };
   }
   const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
-  // If shards were backed up at different times, assume each lease may have keys on any shard.
-  const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };
+  const sharding = chosen;
   return {
     state: forceNewCluster(engine, { configuration, revision, sharding, ...lineage }),
     keys,

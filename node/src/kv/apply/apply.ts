@@ -8,7 +8,7 @@
 
 import { applyArchiveStep, changesData } from "../archive.ts";
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
-import { acceptsWrites, isSharded } from "../shard/fence.ts";
+import { acceptsWrites, isParticipant, isSharded } from "../shard/fence.ts";
 import { keyInterval, LAST, toBound, toInterval } from "../shard/intervals.ts";
 import type { Interval } from "../shard/types.ts";
 import { allComparisons, allOperations, allPuts } from "../transaction-tree.ts";
@@ -17,12 +17,15 @@ import type {
   CommandFailure,
   CommandResult,
   KeySpan,
+  PlainCommand,
   Revision,
   Transaction,
 } from "../types.ts";
 import { applyImport, changesIn, isBlockedByImport } from "./import.ts";
-import { applyCheckpoint, applyGrant, applyLeaseEnd, hostGuest } from "./lease.ts";
+import { applyCheckpoint, applyGrant, applyLeaseEnd } from "./lease.ts";
 import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
+import { isDecision, needsStamp, type Part } from "../shard/ledger.ts";
+import { isLocked } from "./prepared.ts";
 import { applyShardStep } from "./shard.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
 import { applyTransaction } from "./transaction.ts";
@@ -31,26 +34,55 @@ import { applyTransaction } from "./transaction.ts";
  * Applies one command and returns its result. A rejection is a `failed` result, not an exception.
  */
 export function applyCommand(view: StateView, sink: EffectSink, command: Command): CommandResult {
+  if (command.type === "stamped") return applyStamped(view, sink, command);
+  if (isParticipant(view.settings.sharding) && needsStamp(command))
+    return failed(view, "WRONG_SHARD");
+  return applyPlain(view, sink, command);
+}
+
+/**
+ * Applies a command at the revision that was reserved for it. It's rejected if that would change a
+ * revision that a reader may have seen, or if it would overtake a decision of shard 0.
+ */
+function applyStamped(
+  view: StateView,
+  sink: EffectSink,
+  { stamp, command }: Extract<Command, { readonly type: "stamped" }>,
+): CommandResult {
+  const isInOrder = stamp.after <= view.revision && view.revision < stamp.revision;
+  if (stamp.term !== view.term || !isInOrder) return failed(view, "WRONG_SHARD");
+  const skipTo = (revision: number): void => {
+    if (view.revision < revision) sink.skipTo(toRevision(revision), { keepsHistory: true });
+  };
+  skipTo(stamp.revision - 1);
+  const result = applyPlain(view, sink, command);
+  if (isDecision(command)) skipTo(stamp.revision);
+  return result;
+}
+
+function applyPlain(view: StateView, sink: EffectSink, command: PlainCommand): CommandResult {
   if (isBlockedByImport(view, command)) return failed(view, "IMPORT_IN_PROGRESS");
   const { sharding, demotedAt } = view.settings;
   if (demotedAt !== undefined && changesData(command) && !isRetry(view, command))
     return failed(view, "DEMOTED");
   if (sharding !== undefined && isSharded(sharding)) {
     if (command.type === "import") return failed(view, "IMPORT_CONFLICT");
-    const isFenced = intervalsOf(command).some((one) => !acceptsWrites(sharding, one));
+    const intervals = intervalsOf(command);
+    const isFenced = intervals.some((one) => !acceptsWrites(sharding, one));
     if (isFenced) return failed(view, "WRONG_SHARD");
-    if (sharding.shard > 0)
-      for (const { lease } of leasedPuts(command)) hostGuest(view, sink, lease);
+    if (isLocked(view, intervals)) return failed(view, "LOCKED");
   }
   return dispatch(view, sink, command);
 }
 
 /** Whether a command retries an already applied write. It succeeds even in a read-only store. */
 function isRetry(view: StateView, command: Command): boolean {
-  return command.type === "idempotent" && view.recordOf(command.mark) !== null;
+  const part = command.type === "shard" && "part" in command.step ? command.step.part : undefined;
+  const mark = command.type === "idempotent" ? command.mark : part?.mark;
+  return mark !== undefined && view.recordOf(mark) !== null;
 }
 
-function dispatch(view: StateView, sink: EffectSink, command: Command): CommandResult {
+function dispatch(view: StateView, sink: EffectSink, command: PlainCommand): CommandResult {
   switch (command.type) {
     case "shard":
       return applyShardStep(view, sink, command.step);
@@ -142,7 +174,7 @@ function spansOf(transaction: Transaction): readonly KeySpan[] {
 }
 
 /** Returns the keys that a shard must own to apply a client's command. */
-function intervalsOf(command: Command): readonly Interval[] {
+export function intervalsOf(command: Command): readonly Interval[] {
   switch (command.type) {
     case "put":
     case "delete":
@@ -166,7 +198,7 @@ function intervalsOf(command: Command): readonly Interval[] {
 export function leasedPuts(
   command: Command,
 ): readonly { readonly key: Uint8Array; readonly lease: bigint }[] {
-  if (command.type === "idempotent") return leasedPuts(command.command);
+  if (command.type === "idempotent" || command.type === "stamped") return leasedPuts(command.command);
   const single = command.type === "batch" ? command.operations : [command];
   const found = [];
   for (const one of command.type === "transaction" ? allPuts(command) : single) {
@@ -191,6 +223,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
         .filter(({ end }) => end === null)
         .map(({ start }) => start);
     case "idempotent":
+    case "stamped":
       return keysRead(command.command);
     case "reencrypt":
       return command.values.map(({ key }) => key);
@@ -214,12 +247,21 @@ export function keysRead(command: Command): readonly Uint8Array[] {
   }
 }
 
+const SCANNING_STEPS: ReadonlySet<string> = new Set([
+  "copy",
+  "purge",
+  "endGuest",
+  "prepare",
+  "commit",
+  "finish",
+]);
+
 /** Whether a command reads key ranges or large values, which can't be fetched in advance. */
 export function readsRange(command: Command): boolean {
   return (
-    (command.type === "idempotent" && readsRange(command.command)) ||
+    ((command.type === "idempotent" || command.type === "stamped") && readsRange(command.command)) ||
     (command.type === "import" && command.step.type === "load") ||
-    (command.type === "shard" && ["copy", "purge", "endGuest"].includes(command.step.type)) ||
+    (command.type === "shard" && SCANNING_STEPS.has(command.step.type)) ||
     command.type === "deleteRange" ||
     command.type === "revokeLease" ||
     command.type === "expireLease" ||
@@ -234,10 +276,15 @@ export function readsRange(command: Command): boolean {
 export function readsValue(command: Command): boolean {
   return (
     "growthMax" in command ||
-    (command.type === "idempotent" && readsValue(command.command)) ||
+    ((command.type === "idempotent" || command.type === "stamped") && readsValue(command.command)) ||
     (command.type === "shard" && ["copy", "purge"].includes(command.step.type)) ||
+    (command.type === "shard" && "part" in command.step && partReadsValue(command.step.part)) ||
     (command.type === "transaction" && keepsValue(command))
   );
+}
+
+function partReadsValue({ growthMax, writes }: Part): boolean {
+  return growthMax !== undefined || writes.some(({ write }) => write.type === "put" && write.keepsValue);
 }
 
 function keepsValue({ success, failure }: Transaction): boolean {

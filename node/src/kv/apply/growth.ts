@@ -20,12 +20,23 @@ export function growsTooMuch(
   writes: readonly Write[],
 ): boolean {
   if (growthMax === undefined) return false;
-  const left = growthMax.map((growth: Growth) => ({ ...growth }));
+  return growthOf(view, growthMax, writes).some(
+    ({ keys, bytes }, at) => keys > (growthMax[at]?.keys ?? 0) || bytes > (growthMax[at]?.bytes ?? 0),
+  );
+}
+
+/** Returns how much writes, which must not overlap, add under the prefix of each limit. */
+export function growthOf(
+  view: StateView,
+  limits: readonly Growth[],
+  writes: readonly Write[],
+): readonly Growth[] {
+  const growth = limits.map(({ prefix }) => ({ prefix, keys: 0, bytes: 0 }));
   const count = (key: Uint8Array, valueLength: number, sign: 1 | -1): void => {
-    for (const one of left) {
+    for (const one of growth) {
       if (!hasPrefix(key, one.prefix)) continue;
-      one.keys -= sign;
-      one.bytes -= sign * (key.length + valueLength);
+      one.keys += sign;
+      one.bytes += sign * (key.length + valueLength);
     }
   };
   for (const write of writes) {
@@ -33,5 +44,5 @@ export function growsTooMuch(
     const range = "range" in write ? write.range : { start: write.key, end: null };
     for (const { key, record } of rowsIn(view, range)) count(key, valueBytes(record), -1);
   }
-  return left.some(({ keys, bytes }) => keys < 0 || bytes < 0);
+  return growth;
 }

@@ -3,18 +3,23 @@
  * Ending a lease deletes all of its keys in one revision, as in etcd, so a lease must never have
  * more keys than one command can delete.
  */
-import { isHeldByMove } from "../shard/fence.ts";
-import { hull, LAST, toBound } from "../shard/intervals.ts";
+import { isSharded, owns } from "../shard/fence.ts";
+import {
+  type Decision,
+  type HostedLease,
+  KEY_ORDER_SUB,
+  SUBS_PER_SHARD,
+} from "../shard/ledger.ts";
+import { type Applying, decide } from "./decisions.ts";
+import { hasKey, keyInterval, toBound } from "../shard/intervals.ts";
 import type {
   Command,
   CommandFailure,
   CommandResult,
-  Lease,
   LeaseEnd,
   LeaseRef,
   PutOperation,
   RecordMetadata,
-  ShardStep,
   StoredLease,
 } from "../types.ts";
 import { NO_LEASE } from "../types.ts";
@@ -121,7 +126,9 @@ export function applyGrant(
   if (own >= LEASES_PER_FREE_LEASE * (leasesMax - view.leases)) {
     return failed(view, "TOO_MANY_LEASES");
   }
-  sink.grantLease(lease, { ttlMs, owner, grantedAt: view.index, idleSinceMs: null });
+  const granted = { ttlMs, owner, grantedAt: view.index, idleSinceMs: null };
+  const isShared = isSharded(view.settings.sharding);
+  sink.grantLease(lease, isShared ? { ...granted, grantRevision: view.revision } : granted);
   return { type: "granted", revision: view.revision, lease };
 }
 
@@ -143,83 +150,84 @@ export function applyLeaseEnd(
 ): CommandResult {
   const { lease } = command;
   const stored = view.lease(lease);
-  if (stored === undefined || isGuest(stored)) return failed(view, "LEASE_NOT_FOUND");
+  if (stored === undefined) return failed(view, "LEASE_NOT_FOUND");
   if (!isDue(command, stored, view.term)) {
     return { type: "deleted", revision: view.revision, count: 0 };
   }
   if (command.type === "revokeLease" && hasKeyOutside(view, command)) {
     return failed(view, "CONDITION_FAILED");
   }
+  const { sharding } = view.settings;
+  if (sharding !== undefined && sharding.pausedAt > 0) return failed(view, "WRONG_SHARD");
   const why = command.type === "expireLease" ? "expired" : "revoked";
-  return endLease(view, sink, { lease, why });
+  const { hosts = [], grantRevision = 0 } = stored;
+  const decision: Decision = { type: "endGuest", lease, grantRevision, why };
+  const shards = hosts.filter(({ shard }) => shard < (sharding?.map.shards.length ?? 0));
+  let count = 0;
+  const endOwn = (): void => {
+    count = endLease({ view, sink }, { lease, why }, shards.length > 0);
+  };
+  if (shards.length === 0) endOwn();
+  else decide({ view, sink }, new Map(shards.map(({ shard }) => [shard, decision])), endOwn);
+  return { type: "deleted", revision: view.revision, count };
 }
 
 /**
- * Ends a lease and deletes its keys. If a shard move or a backup blocks some of the deletes, the
- * lease's row is kept so that they're retried later.
+ * Ends a lease, and deletes its keys on this shard. Neither a lock nor a move delays that: the
+ * source of a move deletes its keys, and the target its copies, at the same revision.
+ * @param isShared whether other shards have events at the same revision
+ * @returns the number of deleted keys that this shard owned
  */
 function endLease(
-  view: StateView,
-  sink: EffectSink,
+  { view, sink }: Applying,
   { lease, why }: { readonly lease: bigint; readonly why: LeaseEnd },
-): CommandResult {
+  isShared: boolean,
+): number {
   const { sharding } = view.settings;
   const revision = nextRevision(view);
+  const sub = KEY_ORDER_SUB + SUBS_PER_SHARD * (sharding?.shard ?? 0);
+  if (isShared) sink.orderNext({ revision, sub });
   let count = 0;
   for (const { key, record } of view.leased(lease)) {
-    if (sharding !== undefined && sharding.pausedAt > 0) break;
-    if (sharding !== undefined && isHeldByMove(sharding, toBound(key))) continue;
+    const bound = sharding === undefined ? "" : toBound(key);
+    if (sharding?.incoming && hasKey(sharding.incoming.move, bound)) {
+      sink.load(key, undefined, record);
+      continue;
+    }
     sink.delete(key, revision, record);
-    count += 1;
+    if (sharding === undefined || owns(sharding, keyInterval(bound))) count += 1;
   }
-  if (sharding !== undefined && view.lease(lease)?.keyBytes !== 0) grantGuest(view, sink, lease);
-  else sink.endLease(lease, why);
-  return { type: "deleted", revision: count === 0 ? view.revision : revision, count };
+  sink.endLease(lease, why);
+  return count;
 }
 
-/**
- * Real leases live on shard 0, so other shards attach keys to this placeholder lease. Whenever its
- * short TTL runs out, the leader asks shard 0 whether the real lease still exists. Its owner is a
- * value that matches no client.
- */
-const GUEST: Lease = { ttlMs: 500, owner: LAST };
-
-export function isGuest({ owner }: Lease): boolean {
-  return owner === GUEST.owner;
-}
-
-function grantGuest(view: StateView, sink: EffectSink, lease: bigint): void {
-  sink.grantLease(lease, { ...GUEST, grantedAt: view.index, idleSinceMs: null });
-}
-
-/**
- * Creates or refreshes this shard's copy of a lease before a key is attached to it. Refreshing
- * keeps a pending cleanup of an older lease with the same ID from deleting that key.
- */
-export function hostGuest(view: StateView, sink: EffectSink, lease: bigint): void {
-  if (lease === NO_LEASE) return;
+/** Whether this shard has this very grant of a lease. */
+export function isGranted(view: StateView, { lease, grantRevision }: HostedLease): boolean {
   const stored = view.lease(lease);
-  if (stored === undefined || (isGuest(stored) && stored.grantedAt < view.index))
-    grantGuest(view, sink, lease);
+  return stored !== undefined && (stored.grantRevision ?? 0) === grantRevision;
+}
+
+/**
+ * Creates guests: copies of leases of shard 0, to which this shard's keys are attached. A guest has
+ * no timer. It ends by a decision of shard 0.
+ */
+export function applyHosting(
+  { view, sink }: Applying,
+  leases: readonly HostedLease[],
+): CommandResult {
+  for (const { lease, grantRevision } of leases.filter((one) => !isGranted(view, one))) {
+    const guest = { ttlMs: 0, owner: "", grantedAt: view.index, idleSinceMs: null };
+    sink.grantLease(lease, { ...guest, grantRevision });
+  }
+  return { type: "settings", revision: view.revision };
 }
 
 export function applyGuestEnd(
-  view: StateView,
-  sink: EffectSink,
-  { lease, grantedAt }: LeaseRef,
+  to: Applying,
+  end: Extract<Decision, { readonly type: "endGuest" }>,
 ): CommandResult {
-  const stored = view.lease(lease);
-  if (stored?.grantedAt !== grantedAt || !isGuest(stored)) return failed(view, "CONFLICT");
-  return endLease(view, sink, { lease, why: "revoked" });
-}
-
-export function applyWidening(
-  view: StateView,
-  sink: EffectSink,
-  { lease, span }: Extract<ShardStep, { readonly type: "widenLease" }>,
-): CommandResult {
-  const stored = view.lease(lease);
-  if (stored === undefined) return failed(view, "LEASE_NOT_FOUND");
-  sink.markLease(lease, { span: hull(stored.span ?? span, span) });
-  return { type: "settings", revision: view.revision };
+  const { view } = to;
+  if (!isGranted(view, end)) return failed(view, "CONFLICT");
+  const count = endLease(to, end, true);
+  return { type: "deleted", revision: view.revision, count };
 }

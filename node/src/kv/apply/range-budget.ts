@@ -32,6 +32,8 @@ export function deletionBytesMax(key: Uint8Array): number {
 }
 
 export class RangeBudget {
+  /** The number of keys that `delete` has counted. */
+  deletedKeys = 0;
   #keysLeft: number;
   #bytesLeft: number;
 
@@ -56,6 +58,7 @@ export class RangeBudget {
   delete(view: StateView, span: KeySpan): boolean {
     for (const { key, record } of rowsIn(view, span)) {
       this.#bytesLeft -= deletionBytes(key, record);
+      this.deletedKeys += 1;
       if (!this.read() || this.#bytesLeft < 0) return false;
     }
     return true;

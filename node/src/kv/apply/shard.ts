@@ -5,11 +5,10 @@
 
 import { valueBytes } from "../codec/record.ts";
 import { isSealedForNow } from "../reencryption.ts";
-import { firstShardState, isSharded, owns, revisionAfter } from "../shard/fence.ts";
+import { firstShardState, isSharded, owns } from "../shard/fence.ts";
 import {
   byStart,
   clip,
-  encloses,
   fromBound,
   hasKey,
   overlaps,
@@ -18,8 +17,20 @@ import {
 } from "../shard/intervals.ts";
 import { fingerprintOf, reassign } from "../shard/restore.ts";
 import type { ShardState, Tenure } from "../shard/types.ts";
-import { type CommandResult, type ShardStep, type StoredRecord, toRevision } from "../types.ts";
-import { applyGuestEnd, applyWidening, hostGuest } from "./lease.ts";
+import { ledgerOf, participantOf } from "../shard/ledger.ts";
+import {
+  type CommandResult,
+  type KvRecord,
+  NO_LEASE,
+  type OwnStep,
+  type ShardStep,
+  type StoredRecord,
+  toRevision,
+} from "../types.ts";
+import { changeLedger, decide } from "./decisions.ts";
+import { applyGuestEnd, applyHosting } from "./lease.ts";
+import { applyFinish, applyPrepare, isLocked, releaseParts } from "./prepared.ts";
+import { applyAttach, applyCommit, applyConfirm, applyReserve } from "./sequencer.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
 /** How long the balancer leaves a range in place after it has been moved. */
@@ -33,25 +44,55 @@ interface Context {
 }
 
 type Step<Type extends ShardStep["type"]> = Extract<ShardStep, { readonly type: Type }>;
+/** The steps that change the shard's state. */
+type StateStep = Exclude<OwnStep, Step<"advance">> | Step<"release" | "adopt">;
 /** The shard state fields that a command changes, or null if it conflicts with the state. */
 type Changed = Partial<ShardState> | null;
 
 export function applyShardStep(view: StateView, sink: EffectSink, step: ShardStep): CommandResult {
   const state = view.settings.sharding ?? stateBefore(view, step);
   if (state === null) return failed(view, "CONFLICT");
-  if (step.type === "widenLease") return applyWidening(view, sink, step);
-  if (step.type === "endGuest") return applyGuestEnd(view, sink, step);
+  const context = { view, sink, state };
+  if (state.pausedAt > 0 && waitsForResume(state, step)) return failed(view, "WRONG_SHARD");
+  switch (step.type) {
+    case "advance":
+      return { type: "settings", revision: view.revision };
+    case "reserve":
+      return applyReserve(context, step);
+    case "confirm":
+      return applyConfirm(context, step);
+    case "attach":
+      return applyAttach(context, step);
+    case "commit":
+      return applyCommit(context, step);
+    case "handover":
+      return applyHandover(context, step);
+    case "prepare":
+      return applyPrepare(context, step);
+    case "finish":
+      return applyFinish(context, step);
+    case "abort":
+      return releaseParts(context, ({ id }) => id === step.id);
+    case "expire":
+      return releaseParts(context, ({ snapshot }) => snapshot < step.watermark);
+    case "host":
+      return applyHosting(context, step.leases);
+    case "endGuest":
+      return applyGuestEnd(context, step);
+    default:
+      return changeState(context, step);
+  }
+}
+
+function changeState(context: Context, step: StateStep): CommandResult {
+  const { view, sink, state } = context;
   // A read-only (demoted) store can't add a shard, because the new shard would accept writes.
   const addsShard = step.type === "configure" && step.map.shards.length > state.map.shards.length;
   if (addsShard && state.shard === 0 && view.settings.demotedAt !== undefined)
     return failed(view, "DEMOTED");
-  const context = { view, sink, state };
-  if (step.type === "advance") advance(context, step.revision);
-  else {
-    const changed = change(context, step);
-    if (changed === null) return failed(view, "CONFLICT");
-    sink.changeSettings({ ...view.settings, sharding: { ...state, ...changed } });
-  }
+  const changed = change(context, step);
+  if (changed === null) return failed(view, "CONFLICT");
+  sink.changeSettings({ ...view.settings, sharding: { ...state, ...changed } });
   return { type: "settings", revision: view.revision };
 }
 
@@ -66,15 +107,11 @@ function stateBefore(view: StateView, step: ShardStep): ShardState | null {
   });
 }
 
-function change(
-  context: Context,
-  step: Exclude<ShardStep, Step<"advance" | "widenLease" | "endGuest">>,
-): Changed {
+function change(context: Context, step: StateStep): Changed {
   const { state, view } = context;
-  if (state.pausedAt > 0 && waitsForResume(state, step)) return null;
   switch (step.type) {
     case "pause":
-      return isSharded(state) ? { pausedAt: advancePast(context, 0) } : null;
+      return state.shard === 0 && isSharded(state) ? { pausedAt: advancePast(context, 0) } : null;
     case "resume":
       return state.pausedAt === step.revision ? { pausedAt: 0 } : null;
     case "configure":
@@ -106,12 +143,12 @@ function change(
 }
 
 /**
- * Reports whether a sharding command must wait while a backup has paused the shard. The number of
- * shards and the owners of key ranges must not change between the snapshots of one backup.
+ * Reports whether a command must wait while a backup has paused shard 0. The revision and the number
+ * of shards must not change between the snapshots of one backup.
  */
 function waitsForResume({ map }: ShardState, step: ShardStep): boolean {
   if (step.type === "configure") return step.map.shards.length !== map.shards.length;
-  return ["pause", "begin", "release", "adopt"].includes(step.type);
+  return ["pause", "attach", "commit", "handover"].includes(step.type);
 }
 
 function advance({ view, sink }: Context, revision: number): void {
@@ -121,7 +158,7 @@ function advance({ view, sink }: Context, revision: number): void {
 /** Raises this shard's revision above `revision`, without creating a watch event. */
 function advancePast(context: Context, revision: number): number {
   const { view } = context;
-  advance(context, revisionAfter(view.settings, Math.max(view.revision, revision)));
+  advance(context, Math.max(view.revision, revision) + 1);
   return view.revision;
 }
 
@@ -133,7 +170,8 @@ function configure({ view, state }: Context, { shard, map }: Step<"configure">):
   const isSameStore =
     shard < map.shards.length || map.shards[0]?.clusterId === shards[0]?.clusterId;
   if (shard !== state.shard || !isNext || !isSameStore) return null;
-  return { map, shardedAt: isSharded(state) ? state.shardedAt : view.index };
+  const idsOf = (one: ShardState["map"]): string => one.shards.map((entry) => entry.clusterId).join();
+  return idsOf(map) === idsOf(state.map) ? { map } : { map, regroupedAt: view.revision };
 }
 
 /** Returns a shard's current and past key ranges, without history compacted at revision `floor`. */
@@ -165,6 +203,8 @@ function reset(context: Context, step: Step<"reset">): Changed {
   const { expected, ranges, revision, map, move } = step;
   const { view, sink, state } = context;
   if (expected !== fingerprintOf(state)) return null;
+  // Without the shard 0 that they were prepared for, parts can never be decided.
+  if (!step.isOrdered) releaseParts(context, () => true);
   const floor = toRevision(advancePast(context, revision));
   sink.compact(floor);
   return {
@@ -172,7 +212,7 @@ function reset(context: Context, step: Step<"reset">): Changed {
     ...reassign(state, ranges, floor),
     floor,
     splitAt: floor,
-    shardedAt: state.shardedAt,
+    regroupedAt: floor,
     adopted: state.adopted,
     begun: move,
     decided: { move, until: null, atMs: view.timestampMs },
@@ -191,6 +231,13 @@ function bytesOf(key: Uint8Array, record: StoredRecord | undefined): number {
   return record === undefined ? 0 : key.length + valueBytes(record);
 }
 
+/** Whether a copied record's lease has ended since it was read, so that its source deleted it. */
+function hasLostLease(view: StateView, { lease, modRevision }: KvRecord): boolean {
+  if (lease === NO_LEASE) return false;
+  const stored = view.lease(lease);
+  return stored === undefined || (stored.grantRevision ?? 0) >= modRevision;
+}
+
 function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
   const { view, sink, state } = context;
   const { incoming } = state;
@@ -202,18 +249,13 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
       (version === 0 || isSealedForNow(view.settings, value)),
   );
   if (!isValid) return null;
-  // Raise this shard's revision above those of the copied records, so none is in its future.
-  if (changes.length > 0)
-    advancePast(
-      context,
-      changes.reduce((most, one) => Math.max(most, one.modRevision), 0),
-    );
+  // Take a revision, because the history files a removed copy under it.
+  if (changes.length > 0) advancePast(context, 0);
   let { keys, bytes } = incoming;
   for (const { key, ...fields } of changes) {
-    const record = fields.version === 0 ? undefined : fields;
+    const record = fields.version === 0 || hasLostLease(view, fields) ? undefined : fields;
     const previous = view.get(key);
     if (record?.modRevision === previous?.modRevision) continue;
-    hostGuest(view, sink, fields.lease);
     sink.load(key, record, previous);
     keys += Number(record !== undefined) - Number(previous !== undefined);
     bytes += bytesOf(key, record) - bytesOf(key, previous);
@@ -226,20 +268,43 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
 }
 
 function freeze(context: Context, { move }: Step<"freeze">): Changed {
-  const { state } = context;
+  const { view, state } = context;
   if (move.id <= state.decided.move || state.frozen !== null || !owns(state, move)) return null;
-  return { frozen: { start: move.start, end: move.end, revision: advancePast(context, 0) } };
+  const revision = advancePast(context, 0);
+  const settledAt = isLocked(view, [move]) ? null : revision;
+  return { frozen: { start: move.start, end: move.end, revision, settledAt } };
 }
 
-/** Gives up the moving range on the source shard. This is the commit point of a move. */
-function release(context: Context, step: Step<"release">): Changed {
+/**
+ * The commit point of a move: both shards learn that the range changes owners at this revision. The
+ * source's freeze must still hold, so it raises its watermark before it thaws.
+ */
+function applyHandover(context: Context, step: Step<"handover">): CommandResult {
   const { view, state } = context;
-  const { move, copiedRevision, targetRevision, size } = step;
-  const { frozen } = state;
-  if (move.id <= state.decided.move || frozen === null || !encloses(frozen, move)) return null;
-  if (copiedRevision < frozen.revision) return null;
-  // Hand the key range over at a new revision, as this shard has served reads at the current one.
-  const until = advancePast(context, targetRevision);
+  const { move, frozenAt, size } = step;
+  const { map, frozen } = state;
+  const isRunning = map.move?.id === move.id && map.cancelReason === "";
+  const isFrozen =
+    move.from === 0
+      ? frozen?.revision === frozenAt
+      : frozenAt >= participantOf(view.settings, move.from).watermark;
+  if (!isRunning || !isFrozen || move.id <= ledgerOf(view.settings).handedOver)
+    return failed(view, "CONFLICT");
+  const decisions = new Map<number, Step<"release" | "adopt">>([
+    [move.from, { type: "release", move, size }],
+    [move.to, { type: "adopt", move: move.id }],
+  ]);
+  const own = decisions.get(0);
+  decisions.delete(0);
+  decide(context, decisions, () => own && changeState(context, own));
+  changeLedger(context, { handedOver: move.id });
+  return { type: "settings", revision: view.revision };
+}
+
+function release(context: Context, { move, size }: Step<"release">): Changed {
+  const { view, state } = context;
+  if (move.id <= state.decided.move || !owns(state, move)) return null;
+  const until = advancePast(context, 0);
   const ending = { move: move.id, until, target: move.to, purgedAt: null };
   return {
     frozen: null,
@@ -250,11 +315,11 @@ function release(context: Context, step: Step<"release">): Changed {
   };
 }
 
-function adopt(context: Context, { move, until }: Step<"adopt">): Changed {
+function adopt(context: Context, { move }: Step<"adopt">): Changed {
   const { view, state } = context;
   if (state.incoming?.move.id !== move) return null;
   const { start, end, from, reason } = state.incoming.move;
-  advance(context, until);
+  const until = advancePast(context, 0);
   const rests = reason === "manual" || reason === "bytes" || reason === "requests";
   const restsUntilMs = rests ? view.timestampMs + REST_MS : 0;
   const owned = [...state.owned, { start, end, since: until, source: from, restsUntilMs }];

@@ -2,7 +2,8 @@
 
 import type { StoredEvent } from "../codec/event.ts";
 import type { ReencryptionView } from "../reencryption.ts";
-import { revisionAfter } from "../shard/fence.ts";
+import type { EventPosition } from "../engine-layout.ts";
+import type { PreparedPart, QueuedDecision } from "../shard/ledger.ts";
 import type {
   ClusterSettings,
   CommandFailure,
@@ -40,9 +41,11 @@ export interface StateView extends LeaseView, ReencryptionView {
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
   /** Returns the sequence number of a request's idempotency record, or null if it has none. */
   recordOf(mark: IdempotencyMark): number | null;
+  /** Returns the parts that this shard has prepared. */
+  parts(): readonly PreparedPart[];
 }
 
-export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "span">>;
+export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "hosts">>;
 
 /** A range delete in progress: its key range, and how many keys it has deleted so far. */
 export interface RangeDelete {
@@ -82,6 +85,13 @@ export interface EffectSink {
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void;
   /** Adds an event to the latest revision, and changes no record. */
   addEvent(event: StoredEvent): void;
+  /** Sets the `sub` of a revision's next event. It must be above those of its earlier events. */
+  orderNext(position: EventPosition): void;
+  storePart(part: PreparedPart): void;
+  dropPart(id: number): void;
+  /** Queues a decision for another shard. */
+  enqueue(shard: number, queued: QueuedDecision): void;
+  dequeue(shard: number, revision: number): void;
 }
 
 const NO_REVISION = toRevision(0);
@@ -101,7 +111,7 @@ export function failed(
 }
 
 export function nextRevision(view: StateView): Revision {
-  return revisionAfter(view.settings, view.revision);
+  return toRevision(view.revision + 1);
 }
 
 /** The lookups that are needed to check whether a put may attach its key to a lease. */

@@ -5,6 +5,7 @@
  * It returns no keys. The node that received the request builds the response from the history
  * (service/kv/transaction-results.ts), so reads cost the other replicas nothing. Pure.
  */
+import { type OrderedWrite } from "../shard/ledger.ts";
 import type {
   Command,
   CommandFailure,
@@ -68,7 +69,7 @@ export function applyTransaction(
 }
 
 /** Picks the branches and checks the operations, without changing anything. */
-class Plan {
+export class Plan {
   /** The planned writes in operation order, which is also event order. They don't overlap. */
   readonly writes: (PutOperation | { readonly type: "delete"; readonly range: KeySpan })[] = [];
   readonly #written = new WriteSet();
@@ -85,7 +86,7 @@ class Plan {
   add({ comparisons, success, failure }: Transaction): boolean | CommandFailure {
     let succeeded: boolean | CommandFailure = true;
     for (const comparison of comparisons) {
-      succeeded = this.#holds(comparison);
+      succeeded = this.holds(comparison);
       if (succeeded !== true) break;
     }
     if (typeof succeeded === "string") return succeeded;
@@ -103,7 +104,18 @@ class Plan {
     );
   }
 
-  #holds(comparison: Comparison): boolean | CommandFailure {
+  /** The number of keys that `chargeDeletes` has counted. */
+  get deletedKeys(): number {
+    return this.#budget.deletedKeys;
+  }
+
+  /** Adds a put or a delete. Returns why it fails, or null. */
+  addWrite(write: OrderedWrite["write"]): CommandFailure | null {
+    return write.type === "put" ? this.#addPut(write) : this.#addDelete(write.range);
+  }
+
+  /** Evaluates a comparison. Returns whether it holds, or why the transaction fails. */
+  holds(comparison: Comparison): boolean | CommandFailure {
     let keys = 0;
     for (const { key, record } of rowsIn(this.#view, comparison.range)) {
       this.#comparedKeys += 1 + Math.floor(key.length / BYTES_PER_COMPARED_KEY);
@@ -121,9 +133,8 @@ class Plan {
   #addOperation(operation: TransactionOperation): CommandFailure | null {
     switch (operation.type) {
       case "put":
-        return this.#addPut(operation);
       case "delete":
-        return this.#addDelete(operation.range);
+        return this.addWrite(operation);
       case "range":
         if (operation.revision > this.#view.revision) return "REVISION_IN_FUTURE";
         return operation.revision < this.#view.compactRevision ? "REVISION_COMPACTED" : null;

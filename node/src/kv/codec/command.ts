@@ -41,6 +41,7 @@ import type {
   PutOperation,
   ReencryptedValue,
   RetryableCommand,
+  StampedCommand,
 } from "../types.ts";
 import { key, leaseOfPut, revision } from "./fields.ts";
 import { markFormat } from "./idempotency.ts";
@@ -48,7 +49,9 @@ import { importStepFormat } from "./import.ts";
 import { writeU64 } from "./record.ts";
 import { failureFormat } from "./result.ts";
 import { settingsChangeFormat } from "./settings.ts";
-import { shardStepFormat } from "./shard.ts";
+import { shardStepFormat, stampFormat } from "./ledger.ts";
+import { partBytes } from "../apply/prepared.ts";
+import { unstamped } from "../shard/ledger.ts";
 import { transactionBytes, transactionFields } from "./transaction.ts";
 
 const condition = union<Condition>({ none: {}, absent: {}, exists: {}, modRevision: { revision } });
@@ -69,14 +72,18 @@ const retryable = {
   reject: { code: failureFormat },
 };
 
+const idempotent = { mark: markFormat, command: union<RetryableCommand>(retryable) };
+const compact = { revision };
+const shard = { step: shardStepFormat };
+
 /** The binary format of a command without its header. A command's number is its position here. */
 export const commandFormat: Format<Command> = union<Command>({
   ...retryable,
-  idempotent: { mark: markFormat, command: union<RetryableCommand>(retryable) },
+  idempotent,
   revokeLease: { lease: big64, prefixes: or(list(bytes), undefined) },
   expireLease: { lease: big64, term: u64, grantedAt: u64 },
   checkpointLeases: { term: u64, clockMs: u64, idle: leases, renewed: leases },
-  compact: { revision },
+  compact,
   verifyHash: { index: u64, hash: u32 },
   changeSettings: { configurationIndex: u64, settings: settingsChangeFormat },
   beginReencryption: {},
@@ -88,8 +95,12 @@ export const commandFormat: Format<Command> = union<Command>({
     values: list(struct<ReencryptedValue>({ key, modRevision: revision, value: bytes })),
   },
   import: { run: text, sequence: u64, step: importStepFormat },
-  shard: { step: shardStepFormat },
+  shard,
   archive: { step: archiveStepFormat },
+  stamped: {
+    stamp: stampFormat,
+    command: union<StampedCommand>({ ...retryable, idempotent, compact, shard }),
+  },
 });
 
 /** Whether the command may carry an idempotency key, which makes it safe to retry. */
@@ -97,8 +108,14 @@ export function isRetryableCommand(command: Command): command is RetryableComman
   return command.type in retryable;
 }
 
+/** Whether a command can have a stamp. */
+export function isStampable(command: Command): command is StampedCommand {
+  const { type } = command;
+  return type in retryable || type === "idempotent" || type === "compact" || type === "shard";
+}
+
 /** The feature version that introduced each command. A new command doesn't compile without one. */
-const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent">, number> = {
+const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent" | "stamped">, number> = {
   put: 1,
   delete: 1,
   deleteRange: 1,
@@ -122,7 +139,8 @@ const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent">, number> =
 
 /** Returns the feature version that the cluster needs before a command may be proposed. */
 export function neededFeatureVersion(command: Command): number {
-  const { type } = command.type === "idempotent" ? command.command : command;
+  const plain = unstamped(command);
+  const { type } = plain.type === "idempotent" ? plain.command : plain;
   return FEATURE_VERSIONS[type];
 }
 
@@ -215,6 +233,10 @@ export function commandBytes(command: Command): number {
       return (command.prefixes ?? []).reduce((sum, { length }) => sum + 4 + length, FIELDS_BYTES);
     case "idempotent":
       return FIELDS_BYTES + (command.mark.key?.length ?? 0) + commandBytes(command.command);
+    case "stamped":
+      return FIELDS_BYTES + commandBytes(command.command);
+    case "shard":
+      return FIELDS_BYTES + ("part" in command.step ? partBytes(command.step.part) : 0);
     case "reencrypt":
       return rowsBytes(command.values);
     case "import":

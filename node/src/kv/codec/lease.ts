@@ -1,7 +1,7 @@
 /** The binary format of a lease's row. */
 import { decode, encode, or, struct, text, u32, u64, versioned } from "../../codec/index.ts";
 import type { StoredLease } from "../types.ts";
-import { intervalFormat } from "./shard.ts";
+import { leaseHostsFormat } from "./ledger.ts";
 
 const lease = struct<StoredLease>({
   ttlMs: u64,
@@ -9,7 +9,8 @@ const lease = struct<StoredLease>({
   grantedAt: u64,
   idleSinceMs: or(u64, null),
   owner: text,
-  span: or(intervalFormat, undefined),
+  grantRevision: or(u64, undefined),
+  hosts: or(leaseHostsFormat, undefined),
 });
 const rowFormat = versioned(1, lease);
 

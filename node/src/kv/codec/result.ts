@@ -45,6 +45,7 @@ const FAILURES: readonly CommandFailure[] = [
   "IMPORT_INVALID",
   "WRONG_SHARD",
   "DEMOTED",
+  "LOCKED",
 ];
 
 export function isFailure(code: string): code is CommandFailure {

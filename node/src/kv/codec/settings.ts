@@ -5,6 +5,7 @@ import { checkFeatureVersion } from "../cluster-settings.ts";
 import type { ClusterSettings, Reencryption, SealingKey } from "../types.ts";
 import { revision } from "./fields.ts";
 import { importStateFormat } from "./import.ts";
+import { ledgerFormat } from "./ledger.ts";
 import { shardStateFormat } from "./shard.ts";
 
 /** Encodes a feature version. Decoding one that's too new throws NewerVersionError. */
@@ -39,6 +40,7 @@ export const settingsFormat: Format<ClusterSettings> = struct({
   reencryption: or(reencryption, undefined),
   import: or(importStateFormat, undefined),
   sharding: or(shardStateFormat, undefined),
+  ledger: or(ledgerFormat, undefined),
   archive: or(archiveStateFormat, undefined),
   demotedAt: or(u64, undefined),
 });

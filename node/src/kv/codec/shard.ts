@@ -1,6 +1,6 @@
 /** The binary formats of a shard's state and of the steps that change it. */
 import {
-  big64,
+  type Fields,
   type Format,
   flag,
   list,
@@ -10,10 +10,10 @@ import {
   text,
   u8,
   u64,
-  union,
 } from "../../codec/index.ts";
 import type {
   CopyCursor,
+  Frozen,
   Interval,
   Move,
   ShardMap,
@@ -21,7 +21,7 @@ import type {
   ShardState,
   Size,
 } from "../shard/types.ts";
-import type { CopiedBatch, ShardStep } from "../types.ts";
+import type { CopiedBatch, OwnStep } from "../types.ts";
 import { idempotencyRecordFormat } from "./idempotency.ts";
 import { changeFormat } from "./import.ts";
 
@@ -44,15 +44,18 @@ export const copiedBatchFormat: Format<CopiedBatch> = struct({
   records: list(idempotencyRecordFormat),
 });
 
+export const sizeFormat: Format<Size> = struct(size);
+
 const move = struct<Move>({
   ...interval,
   id: u64,
   from: u8,
   to: u8,
-  reason: oneOf(["manual", "fill", "drain", "gather", "bytes", "requests"]),
-  size: struct<Size>(size),
+  reason: oneOf(["manual", "fill", "drain", "bytes", "requests"]),
+  size: sizeFormat,
   startedAtMs: u64,
 });
+export const moveFormat: Format<Move> = move;
 
 const map = struct<ShardMap>({
   version: u64,
@@ -64,7 +67,6 @@ const map = struct<ShardMap>({
     }),
   ),
   prefixes: list(text),
-  wantedPrefixes: list(text),
   balances: flag,
   retainMs: u64,
   goal: or(struct<NonNullable<ShardMap["goal"]>>({ ...interval, to: u8 }), null),
@@ -79,7 +81,7 @@ export const shardStateFormat: Format<ShardState> = struct({
   owned: list(struct(tenure)),
   past: list(struct({ ...tenure, move: u64, until: u64, target: u8, purgedAt: or(u64, null) })),
   floor: u64,
-  frozen: or(struct<NonNullable<ShardState["frozen"]>>({ ...interval, revision: u64 }), null),
+  frozen: or(struct<Frozen>({ ...interval, revision: u64, settledAt: or(u64, null) }), null),
   decided: struct({ move: u64, until: or(u64, null), atMs: u64 }),
   incoming: or(
     struct<NonNullable<ShardState["incoming"]>>({
@@ -94,26 +96,31 @@ export const shardStateFormat: Format<ShardState> = struct({
   adopted: u64,
   garbage: list(struct({ ...interval, ...size, move: u64 })),
   splitAt: u64,
-  shardedAt: u64,
+  regroupedAt: u64,
   pausedAt: u64,
 });
 
-export const shardStepFormat: Format<ShardStep> = union({
+export const ownStepFields: {
+  readonly [Step in OwnStep as Step["type"]]: Fields<Omit<Step, "type">>;
+} = {
   configure: { shard: u8, map },
-  advance: { revision: u64 },
+  advance: {},
   forget: { revision: u64 },
   begin: { move },
   copy: { move: u64, steps: u64, batch: copiedBatchFormat },
   freeze: { move },
   thaw: { revision: u64 },
   cancel: { move: u64 },
-  release: { move, copiedRevision: u64, targetRevision: u64, size: struct<Size>(size) },
-  adopt: { move: u64, until: u64 },
   discard: { move: u64 },
   purge: { move: u64 },
-  widenLease: { lease: big64, span: intervalFormat },
-  endGuest: { lease: big64, grantedAt: u64 },
   pause: {},
   resume: { revision: u64 },
-  reset: { expected: text, ranges: list(intervalFormat), revision: u64, map, move: u64 },
-});
+  reset: {
+    expected: text,
+    ranges: list(intervalFormat),
+    revision: u64,
+    map,
+    move: u64,
+    isOrdered: flag,
+  },
+};

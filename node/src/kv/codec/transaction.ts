@@ -5,6 +5,7 @@ import {
   convert,
   DecodeError,
   type Fields,
+  type Format,
   flag,
   list,
   oneOf,
@@ -15,7 +16,7 @@ import {
   unionBy,
 } from "../../codec/index.ts";
 import { allComparisons, allOperations, TRANSACTION_DEPTH_MAX } from "../transaction-tree.ts";
-import type { Comparison, KeySpan, Transaction, TransactionOperation } from "../types.ts";
+import type { Comparison, KeySpan, Transaction, TransactionOperation, TransactionPut } from "../types.ts";
 import { key, leaseOfPut, revision } from "./fields.ts";
 import { failureFormat } from "./result.ts";
 
@@ -40,6 +41,18 @@ const comparison = unionBy<Comparison, "target">("target", {
   value: { range, holds: flag, keys: u32, revision },
 });
 
+export const spanFormat: Format<KeySpan> = range;
+export const comparisonFormat: Format<Comparison> = comparison;
+export const transactionPutFields: Fields<Omit<TransactionPut, "type">> = {
+  key,
+  value: bytes,
+  lease: leaseOfPut,
+  returnsPrevious: flag,
+  mustExist: or(flag, undefined),
+  keepsValue: or(flag, undefined),
+  valueRevision: or(revision, undefined),
+};
+
 /** The codec used beyond the maximum nesting depth. It always throws, to protect the stack. */
 const tooDeep = {
   write: (): never => {
@@ -55,15 +68,7 @@ export function transactionFields(depth: number = 1): Fields<Transaction> {
   if (depth > TRANSACTION_DEPTH_MAX)
     return { comparisons: tooDeep, success: tooDeep, failure: tooDeep };
   const operation = union<TransactionOperation>({
-    put: {
-      key,
-      value: bytes,
-      lease: leaseOfPut,
-      returnsPrevious: flag,
-      mustExist: or(flag, undefined),
-      keepsValue: or(flag, undefined),
-      valueRevision: or(revision, undefined),
-    },
+    put: transactionPutFields,
     delete: { range, returnsPrevious: flag },
     range: { revision },
     transaction: transactionFields(depth + 1),

@@ -2,11 +2,9 @@
  * The fence: which keys a shard may write, and at which revisions it may read them. It depends only
  * on the shard's own state, so a router with outdated knowledge gets a rejection, never wrong data.
  */
-import { type ClusterSettings, type Revision, toRevision } from "../types.ts";
 import { ALL_KEYS, covers, findInterval, hasKey, overlaps } from "./intervals.ts";
 import type { Interval, ShardMap, ShardState } from "./types.ts";
 
-/** Maximum number of shards. Shard n's revisions are n modulo this, so they never collide. */
 export const SHARDS_MAX = 16;
 
 /** Returns the state of a shard that joins a store. Shard 0 starts with all keys. */
@@ -24,7 +22,7 @@ export function firstShardState(shard: number, map: ShardMap): ShardState {
     adopted: 0,
     garbage: [],
     splitAt: 0,
-    shardedAt: 0,
+    regroupedAt: 0,
     pausedAt: 0,
   };
 }
@@ -34,17 +32,11 @@ export function isSharded(state: ShardState | undefined): boolean {
   return state !== undefined && (state.shard > 0 || state.map.shards.length > 1);
 }
 
-/** Returns the step between one shard's revisions: the maximum shard count, or 1 if unsharded. */
-export function revisionStride({ sharding }: ClusterSettings): number {
-  return isSharded(sharding) ? SHARDS_MAX : 1;
-}
 
-/** Returns the first revision after `revision` that this shard may write at. */
-export function revisionAfter({ sharding }: ClusterSettings, revision: number): Revision {
-  if (sharding === undefined || !isSharded(sharding)) return toRevision(revision + 1);
-  return toRevision(
-    revision + SHARDS_MAX - ((revision + SHARDS_MAX - sharding.shard) % SHARDS_MAX),
-  );
+
+/** Whether this shard takes its revisions from shard 0. */
+export function isParticipant(state: ShardState | undefined): boolean {
+  return state !== undefined && state.shard > 0;
 }
 
 export function owns({ owned }: ShardState, { start, end }: Interval): boolean {
@@ -61,12 +53,6 @@ export function acceptsWrites(state: ShardState, interval: Interval): boolean {
   return owns(state, interval) && !(state.frozen !== null && overlaps(state.frozen, interval));
 }
 
-/** Whether a shard move needs the key unchanged, so that not even a lease's end may delete it. */
-export function isHeldByMove({ frozen, incoming }: ShardState, key: string): boolean {
-  return (
-    (frozen !== null && hasKey(frozen, key)) || (incoming !== null && hasKey(incoming.move, key))
-  );
-}
 
 /** Whether watches see an event. A shard's cleanup of keys that it doesn't own is hidden. */
 export function isVisibleEvent(

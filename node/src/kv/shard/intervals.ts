@@ -115,3 +115,32 @@ export function findInterval<T extends Interval>(sorted: readonly T[], key: stri
   }
   return undefined;
 }
+
+/** Sorts intervals, and joins those that overlap or touch. */
+export function merged(intervals: readonly Interval[]): readonly Interval[] {
+  const joined: Interval[] = [];
+  for (const one of intervals.filter(hasKeys).sort(byStart)) {
+    const last = joined.at(-1);
+    if (last !== undefined && one.start <= last.end) joined[joined.length - 1] = hull(last, one);
+    else joined.push(one);
+  }
+  return joined;
+}
+
+/** Whether an interval overlaps one of several. @param sorted disjoint intervals, in order */
+export function overlapsAny(sorted: readonly Interval[], wanted: Interval): boolean {
+  for (let low = 0, high = hasKeys(wanted) ? sorted.length : 0; low < high; ) {
+    const middle = (low + high) >>> 1;
+    const one = sorted[middle];
+    if (one === undefined || overlaps(one, wanted)) return one !== undefined;
+    if (wanted.start < one.start) high = middle;
+    else low = middle + 1;
+  }
+  return false;
+}
+
+export function commonPrefix(one: string, other: string): string {
+  let length = 0;
+  while (length < one.length && one[length] === other[length]) length += 1;
+  return one.slice(0, length);
+}

@@ -4,7 +4,6 @@
  */
 import { firstShardState } from "./fence.ts";
 import { ALL_KEYS, byStart, clip, encloses, subtract } from "./intervals.ts";
-import { findCut } from "./partitions.ts";
 import type { Interval, ShardMap, ShardState, Tenure } from "./types.ts";
 
 export interface RestoredShards {
@@ -29,19 +28,26 @@ export function restoreShards(
       tenures.push({ ...part, since: 0, source, restsUntilMs });
     unowned = subtract(unowned, range);
   };
-  for (const shard of intact) for (const one of states[shard]?.owned ?? []) assign(shard, one);
+  // If shard 0 was lost during a handover, only the target may have learned of it.
+  const kept = states.flatMap(({ shard, owned }) =>
+    intact.includes(shard) ? owned.map((tenure) => ({ ...tenure, shard })) : [],
+  );
+  for (const { shard, start, end } of kept.sort((one, other) => other.since - one.since))
+    assign(shard, { start, end });
   // Give each unowned key range to the shard whose complete copy of it is the newest.
   const copies = states.flatMap(completeCopies).sort((one, other) => other.since - one.since);
   for (const copy of copies) assign(copy.shard, copy, copy.restsUntilMs);
   const incomplete = unowned;
   for (const { shard, incoming } of states) if (incoming !== null) assign(shard, incoming.move);
   assign(0, ALL_KEYS);
-  const map = restoreMap(states, tenures.sort(byStart));
+  tenures.sort(byStart);
+  const idle = { goal: null, move: null, cancelReason: "", last: null };
+  const map = { ...newestMap(states.map((state) => state.map)), ...idle };
   const restore = (state: ShardState): ShardState => {
-    const { shard, splitAt, shardedAt } = state;
+    const { shard, splitAt, regroupedAt } = state;
     const owned = tenures.filter(({ source }) => source === shard);
     const garbage = owned.reduce(subtract, storedRanges(state));
-    return { ...firstShardState(shard, map), owned, garbage, splitAt, shardedAt };
+    return { ...firstShardState(shard, map), owned, garbage, splitAt, regroupedAt };
   };
   return { states: states.map(restore), incomplete };
 }
@@ -87,14 +93,6 @@ function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["gar
   ].map(({ start, end, keys, bytes }) => ({ start, end, keys, bytes, move: 0 }));
 }
 
-function restoreMap(states: readonly ShardState[], tenures: readonly Tenure[]): ShardMap {
-  const maps = states.map(({ map }) => map);
-  const map = newestMap(maps);
-  // If the newest shard map's prefixes don't fit the restored ranges, keep all maps' prefixes.
-  const isCut = tenures.some((one) => one.source > 0 && findCut(map.prefixes, one) !== null);
-  const prefixes = isCut ? [...new Set(maps.flatMap((one) => one.prefixes))].sort() : map.prefixes;
-  return { ...map, prefixes, goal: null, move: null, cancelReason: "", last: null };
-}
 
 /** Returns the shard map with the highest version from a list that must not be empty. */
 export function newestMap(maps: readonly ShardMap[]): ShardMap {

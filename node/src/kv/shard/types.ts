@@ -38,7 +38,7 @@ export interface Move extends Interval {
   readonly id: number;
   readonly from: number;
   readonly to: number;
-  readonly reason: "manual" | "fill" | "drain" | "gather" | "bytes" | "requests";
+  readonly reason: "manual" | "fill" | "drain" | "bytes" | "requests";
   /** The estimated size of the range, for reporting progress. */
   readonly size: Size;
   readonly startedAtMs: number;
@@ -90,10 +90,8 @@ export interface ShardMap {
   readonly version: number;
   /** The store's shards, indexed by shard number. */
   readonly shards: readonly ShardEntry[];
-  /** The declared partition prefixes that are in effect, sorted. */
+  /** The hinted prefixes, sorted. The balancer keeps each directory below them together. */
   readonly prefixes: readonly string[];
-  /** Requested prefixes to shard by. They apply once removed prefixes' keys are on shard 0. */
-  readonly wantedPrefixes: readonly string[];
   readonly balances: boolean;
   /** How long a shard whose keys have all moved away still serves their past revisions. */
   readonly retainMs: number;
@@ -106,6 +104,14 @@ export interface ShardMap {
   readonly last: { readonly move: Move; readonly cancelReason: string } | null;
 }
 
+/** A range that rejects writes during the last step of its move. */
+export interface Frozen extends Interval {
+  /** The revision at which the freeze began. */
+  readonly revision: number;
+  /** The revision that a complete copy must reach. Null while a prepared part has a lock here. */
+  readonly settledAt: number | null;
+}
+
 export interface ShardState {
   readonly shard: number;
   readonly map: ShardMap;
@@ -115,8 +121,7 @@ export interface ShardState {
   readonly past: readonly PastTenure[];
   /** The oldest revision whose events can be read. Older range ownership may be forgotten. */
   readonly floor: number;
-  /** The range whose writes are rejected during a move, and the revision at which that began. */
-  readonly frozen: (Interval & { readonly revision: number }) | null;
+  readonly frozen: Frozen | null;
   /** The last finished or canceled move of a key range out of this shard. */
   readonly decided: { readonly move: number; readonly until: number | null; readonly atMs: number };
   readonly incoming: Incoming | null;
@@ -126,8 +131,8 @@ export interface ShardState {
   readonly garbage: readonly Garbage[];
   /** The revision of a change in key range ownership. A new history segment starts after it. */
   readonly splitAt: number;
-  /** The log index at which sharding began. Leases from before may have keys on any shard. */
-  readonly shardedAt: number;
-  /** The revision at which a backup paused all writes and range moves, or 0 if not paused. */
+  /** The revision at which a shard was last added, removed or rebuilt. See `LeaseHost`. */
+  readonly regroupedAt: number;
+  /** On shard 0: the revision at which a backup paused all changes, or 0. */
   readonly pausedAt: number;
 }

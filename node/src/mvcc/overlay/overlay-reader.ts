@@ -11,6 +11,8 @@ import {
   type KeyRange,
   type KeySpan,
   type KvRecord,
+  type PreparedPart,
+  type QueuedDecision,
   type Revision,
   readCeiling,
   toBound,
@@ -189,6 +191,15 @@ export class OverlayReader implements StateReader {
   /** May lack the newest records. A shard move gets them after its freeze, which flushes them. */
   idempotencyRecords(from: number, max: number): RecordPage {
     return this.#stored.idempotencyRecords(from, max);
+  }
+
+  /** Only the writer thread queues decisions and prepares parts, so the engine has them. */
+  decisions(shard: number, after: number, max: number): readonly QueuedDecision[] {
+    return this.#stored.decisions(shard, after, max);
+  }
+
+  preparedPart(id: number): PreparedPart | undefined {
+    return this.#stored.preparedPart(id);
   }
 
   async sizes(range: KeyRange, max: number): Promise<readonly KeySize[]> {

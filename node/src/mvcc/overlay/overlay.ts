@@ -16,7 +16,10 @@ import {
   type ClusterSettings,
   type Command,
   type CommandResult,
+  changesParticipant,
   currentKey,
+  ledgerOf,
+  unstamped,
   decodeCommand,
   decodeLease,
   decodeRecord,
@@ -98,6 +101,12 @@ const SMALL_COMMANDS: ReadonlySet<Command["type"]> = new Set([
   "grantLease",
   "checkpointLeases",
 ]);
+
+function isSmall(command: Command, settings: ClusterSettings): boolean {
+  if (command.type !== "shard") return SMALL_COMMANDS.has(command.type) && !readsRange(command);
+  const { step } = command;
+  return step.type === "reserve" ? !changesParticipant(settings, step) : step.type === "advance";
+}
 
 type Decoded = ReturnType<typeof decodeCommand>;
 type Prepared = Decoded & { readonly entry: Entry };
@@ -260,7 +269,8 @@ export class Overlay implements StateView, EffectSink {
   /** Decodes entries and loads every row that they read. Returns null if that isn't possible. */
   #prepare(entries: readonly Entry[]): readonly Prepared[] | null {
     const { appliedTerm, settings } = this.summary;
-    if (settings.import?.isActive) return null;
+    // Only the writer thread knows which keys the prepared parts have locked.
+    if (settings.import?.isActive || ledgerOf(settings).parts.length > 0) return null;
     const commands: Prepared[] = [];
     const keys: Uint8Array[] = [];
     const leases: bigint[] = [];
@@ -271,9 +281,10 @@ export class Overlay implements StateView, EffectSink {
         type === "command" && term === appliedTerm ? tryDecode(this.#copy(data)) : null;
       if (decoded === null) return null;
       const { header, command } = decoded;
-      if (command.type === "idempotent" && !this.#isNew(command.mark, ids)) return null;
-      const inner = command.type === "idempotent" ? command.command : command;
-      if (!SMALL_COMMANDS.has(inner.type) || readsRange(inner)) return null;
+      const plain = unstamped(command);
+      if (plain.type === "idempotent" && !this.#isNew(plain.mark, ids)) return null;
+      const inner = plain.type === "idempotent" ? plain.command : plain;
+      if (!isSmall(inner, settings)) return null;
       // Only the writer thread counts each client's leases, which matters near the limit.
       const leasesAfter = this.summary.leases + this.#options.keysMax + entries.length;
       if (inner.type === "grantLease" && 2 * leasesAfter > inner.leasesMax) return null;
@@ -503,6 +514,11 @@ export class Overlay implements StateView, EffectSink {
     this.#hash = hashBytes(this.#hash, "idempotency", record);
   }
 
+  /** Small commands only skip revisions that other shards use, which keeps the history. */
+  skipTo(revision: Revision): void {
+    this.revision = revision;
+  }
+
   // No small command needs the rest of a state view or an effect sink.
   readonly detachedValue: () => never = unsupported;
   readonly range: () => never = unsupported;
@@ -512,7 +528,12 @@ export class Overlay implements StateView, EffectSink {
   readonly replaceValue: () => never = unsupported;
   readonly compact: () => never = unsupported;
   readonly changeSettings: () => never = unsupported;
-  readonly skipTo: () => never = unsupported;
+  readonly orderNext: () => never = unsupported;
+  readonly parts: () => never = unsupported;
+  readonly storePart: () => never = unsupported;
+  readonly dropPart: () => never = unsupported;
+  readonly enqueue: () => never = unsupported;
+  readonly dequeue: () => never = unsupported;
   readonly resumeRevision: () => never = unsupported;
   readonly load: () => never = unsupported;
   readonly addEvent: () => never = unsupported;

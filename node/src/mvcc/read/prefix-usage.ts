@@ -106,6 +106,11 @@ export class PrefixUsage {
         this.#change(key, previous, record);
         sink.load(key, record, previous);
       },
+      orderNext: (position) => sink.orderNext(position),
+      storePart: (part) => sink.storePart(part),
+      dropPart: (id) => sink.dropPart(id),
+      enqueue: (shard, queued) => sink.enqueue(shard, queued),
+      dequeue: (shard, revision) => sink.dequeue(shard, revision),
       addEvent: (event) => sink.addEvent(event),
       skipTo: (revision, options) => sink.skipTo(revision, options),
       resumeRevision: (changes) => sink.resumeRevision(changes),

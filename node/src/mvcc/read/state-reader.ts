@@ -8,6 +8,12 @@
 
 import {
   currentKey,
+  decisionKey,
+  decodeDecision,
+  decodePart,
+  partKey,
+  type PreparedPart,
+  type QueuedDecision,
   decodeEventBlock,
   decodeEventKey,
   decodeLease,
@@ -204,6 +210,21 @@ export class EngineReader implements StoredReader {
       next = firstRecordAt(key) + block.length;
     }
     return { records, next, more: blocks.length > blocksMax };
+  }
+
+  decisions(shard: number, after: number, max: number): readonly QueuedDecision[] {
+    this.#assertOpen();
+    const range = { start: decisionKey(shard, after + 1), end: decisionKey(shard + 1, 0) };
+    return firstRows(this.#engine, range, max).map(({ key, value }) =>
+      decodeRow({ path: this.#engine.path, key }, value, decodeDecision),
+    );
+  }
+
+  preparedPart(id: number): PreparedPart | undefined {
+    this.#assertOpen();
+    const key = partKey(id);
+    const [row] = this.#engine.getMany([key]);
+    return row && decodeRow({ path: this.#engine.path, key }, row, decodePart);
   }
 
   async sizes(range: KeyRange, max: number): Promise<readonly KeySize[]> {

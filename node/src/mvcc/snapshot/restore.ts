@@ -9,12 +9,14 @@ import {
   type Revision,
   type ShardState,
   TAG_KEY,
+  TAG_LEDGER,
+  tagRange,
   type TimelineOrigin,
   valueKey,
 } from "../../kv/index.ts";
 import type { Configuration } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
-import { type Engine, type EngineRow, ITERATOR_BATCH_BYTES_MAX } from "../engine.ts";
+import { type Engine, type EngineBatch, type EngineRow, ITERATOR_BATCH_BYTES_MAX } from "../engine.ts";
 import { corrupt, decodeRow } from "../errors.ts";
 import {
   CONFIGURATION_KEY,
@@ -95,7 +97,9 @@ export function forceNewCluster(
   const window = { revision, compactRevision: revision, retainedRevision: revision };
   const { settings } = StateMachine.open(engine).summary;
   const inherited = inheritSettings(settings, { ...source, revision }, stats.revision);
-  batch.put(SETTINGS_KEY, encodeSettings({ ...inherited, ...(sharding && { sharding }) }));
+  const regrouped = sharding && { sharding: { ...sharding, regroupedAt: revision } };
+  batch.put(SETTINGS_KEY, encodeSettings({ ...inherited, ...regrouped }));
+  dropLedger(engine, batch);
   if (sharding !== undefined) stats.shardingIndex = stats.appliedIndex;
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, configuration));
@@ -105,8 +109,18 @@ export function forceNewCluster(
   return StateMachine.open(engine).summary;
 }
 
+/** Deletes the prepared parts and queued decisions, which belong to the old store's revisions. */
+function dropLedger(engine: Engine, batch: EngineBatch): void {
+  const rows = engine.iterate({ ...tagRange(TAG_LEDGER), values: false });
+  try {
+    for (let [row] = rows.next(1); row !== undefined; [row] = rows.next(1)) batch.delete(row.key);
+  } finally {
+    rows.close();
+  }
+}
+
 function inheritSettings(
-  { demotedAt, archive, ...settings }: ClusterSettings,
+  { demotedAt, archive, ledger: _, ...settings }: ClusterSettings,
   { origin = "snapshot", isReadOnly, revision }: Omit<NewCluster, "configuration">,
   parentRevision: number,
 ): ClusterSettings {

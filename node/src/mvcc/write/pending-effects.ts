@@ -34,7 +34,9 @@ import {
   type RangeDelete,
   type Revision,
   recordBytes,
-  revisionAfter,
+  type EventPosition,
+  type PreparedPart,
+  type QueuedDecision,
   type StateView,
   type StoredEvent,
   type StoredLease,
@@ -76,6 +78,7 @@ import type { IdempotencyFilter } from "./idempotency-filter.ts";
 import type { HashSecret } from "./keyed-hash.ts";
 import { type IdempotencyLimits, PendingIdempotency } from "./pending-idempotency.ts";
 import { PendingLeases } from "./pending-leases.ts";
+import { PendingLedger } from "./pending-ledger.ts";
 import { RecordOverlay } from "./record-overlay.ts";
 import { type EffectKind, hashBytes, hashLease, hashNumber } from "./state-hash.ts";
 import { SupersededRecords } from "./superseded-records.ts";
@@ -144,8 +147,15 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #pointTombstonesMax: number;
   readonly #leases: PendingLeases;
   readonly #idempotency: PendingIdempotency;
+  readonly #ledger: PendingLedger;
   /** The index of the latest key change among the changes of its revision (etcd's `Sub`). */
   #sub = 0;
+  /** The position of the next event, if a command has chosen it. */
+  #next: EventPosition | null = null;
+  /** The revision of the first event that isn't written yet, or 0. */
+  #firstPending = 0;
+  /** Whether the revision was raised since the last event, and that isn't written yet. */
+  #hasSkipped = false;
   #hasPendingTombstone = false;
   /** The number of scans since the first unflushed range tombstone, or null if there is none. */
   #scansSinceTombstone: number | null = null;
@@ -167,6 +177,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.#superseded = new SupersededRecords(to, options);
     this.#leases = new PendingLeases(engine, this.#batch);
     this.#idempotency = new PendingIdempotency(engine, batch, options);
+    this.#ledger = new PendingLedger(engine, batch);
     this.stats = stats;
   }
 
@@ -354,8 +365,7 @@ export class PendingEffects implements StateView, EffectSink {
    */
   #historyBatch(revision: Revision): EngineBatch {
     if (this.#batch.bytes < this.#aheadBytes) return this.#batch;
-    const isNext = revision === revisionAfter(this.#settings, this.#written.revision);
-    return isNext ? this.#ahead : this.#batch;
+    return revision === this.#firstPending ? this.#ahead : this.#batch;
   }
 
   /** Writes the history rows of a large delete early, without advancing the stored revision. */
@@ -442,9 +452,31 @@ export class PendingEffects implements StateView, EffectSink {
       this.stats.retainedRevision = revision;
     }
     this.#advance(revision);
-    this.#events.close(this.#batch);
-    // Write an empty event block, because the newest block must have the store's latest revision.
-    this.#batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
+    this.#hasSkipped = true;
+  }
+
+  orderNext(position: EventPosition): void {
+    this.#next = position;
+  }
+
+  parts(): readonly PreparedPart[] {
+    return this.#ledger.parts;
+  }
+
+  storePart(part: PreparedPart): void {
+    this.#ledger.storePart(part);
+  }
+
+  dropPart(id: number): void {
+    this.#ledger.dropPart(id);
+  }
+
+  enqueue(shard: number, queued: QueuedDecision): void {
+    this.#hashMarked("decision", this.#ledger.enqueue(shard, queued));
+  }
+
+  dequeue(shard: number, revision: number): void {
+    this.#ledger.dequeue(shard, revision);
   }
 
   resumeRevision(changes: number): void {
@@ -525,6 +557,12 @@ export class PendingEffects implements StateView, EffectSink {
     if (this.#ahead.operations > 0) this.#writeAhead();
     this.#written = { ...this.stats };
     this.#events.close(this.#batch);
+    if (this.#hasSkipped) {
+      // Write an empty event block, because the newest block must have the latest revision.
+      const key = eventKey({ revision: this.revision, sub: 0 });
+      this.#batch.put(key, Uint8Array.of(EVENT_BLOCK_FORMAT));
+    }
+    [this.#hasSkipped, this.#firstPending] = [false, 0];
     this.#superseded.close();
     this.#leases.write();
     this.#idempotency.write();
@@ -567,6 +605,10 @@ export class PendingEffects implements StateView, EffectSink {
   /** Encodes a watch event at the start of the scratch buffer, and adds it to the batch. */
   #putEvent(revision: Revision, event: StoredEvent): number {
     this.#advance(revision);
+    if (this.#next?.revision === revision) this.#sub = this.#next.sub;
+    this.#next = null;
+    this.#hasSkipped = false;
+    this.#firstPending ||= revision;
     const position = { revision, sub: this.#sub };
     const eventEnd = writeEvent(this.#scratch, writeEventKey(this.#scratch, 0, position), event);
     const isFull = this.#events.add(position, this.#scratch.slice(SLICES.event, 0, eventEnd));

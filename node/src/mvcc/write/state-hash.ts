@@ -10,6 +10,7 @@ import { ScratchBuffer } from "./buffers.ts";
 /** The byte that identifies each kind of change, other than a key event, in the state hash. */
 const MARKS = {
   compaction: 0x43,
+  decision: 0x44,
   settings: 0x46,
   configuration: 0x47,
   idempotency: 0x49,

@@ -4,10 +4,10 @@
  * leader may have renewed gets its full TTL again, so it can't expire early. A lease that is known
  * to be idle continues its countdown (checkpoints.ts), so it does expire.
  */
-import { type Command, isGuest, type LeaseRef } from "../../kv/index.ts";
+import { type Command, type CommandResult, isParticipant } from "../../kv/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { LeaseCounts } from "../api.ts";
-import type { Applied, LeaseQuery, OtherShards, StateSummary } from "../ports.ts";
+import type { Applied, LeaseQuery, StateSummary } from "../ports.ts";
 import type { LeaseRow, StateReader } from "../state-reader.ts";
 import { LeaseCheckpoints } from "./checkpoints.ts";
 import { LeaseTimers } from "./timers.ts";
@@ -22,18 +22,15 @@ export interface LessorOptions {
   status(): Pick<RaftStatus, "role" | "term">;
   /** Runs a ReadIndex, which confirms that this node still leads and has current state. */
   confirm(): Promise<unknown>;
-  propose(command: Command): Promise<unknown>;
+  propose(command: Command): Promise<CommandResult>;
   /** Reports whether the disk has space to delete keys. Leases don't expire without it. */
   takesExpiry(): boolean;
-  readonly otherShards?: OtherShards | undefined;
 }
 
 /** Number of leases that a new leader reads from storage per tick to start their timers. */
 const LOADED_PER_TICK = 1000;
 /** Maximum number of lease expiries in flight. Applying that many takes about 20 ms. */
 const ENDING_MAX = 256;
-/** Longest interval between checks that a lease granted by shard 0 still exists there. */
-const GUEST_CHECK_MS = 10_000;
 
 interface Tenure {
   readonly term: number;
@@ -67,6 +64,11 @@ export class Lessor {
   applied({ summary, leases }: Applied): void {
     for (const { type } of leases) this.#counts[type] += 1;
     const { role, term } = this.#options.status();
+    // Only shard 0 has timers. The other shards' leases are copies, which end by its decisions.
+    if (isParticipant(summary.settings.sharding)) {
+      this.#tenure = null;
+      return;
+    }
     if (role !== "leader" || summary.appliedTerm !== term) return;
     // Restart the lease timers after each step of an etcd import, which can change TTLs.
     const importStep = this.#tenure?.start.settings.import?.sequence;
@@ -121,7 +123,6 @@ export class Lessor {
     timers.advance(this.#options.monotonicMs());
     const renewed: bigint[] = [];
     const remaining = queries.map(({ lease, renews }) => {
-      if (this.#options.otherShards !== undefined && this.#isGuest(lease)) return 0;
       if (!timers.has(lease)) this.#loadOne(tenure, lease);
       if (!renews) return timers.remainingMs(lease);
       const remainingMs = timers.renew(lease);
@@ -187,35 +188,14 @@ export class Lessor {
       return;
     }
     tenure.ending += weight;
-    const ended = (): void => {
-      tenure.ending -= weight;
-    };
     // If the expiry fails, retry it and keep rejecting renewals, because it may still commit.
-    const ending =
-      row !== undefined && isGuest(row)
-        ? this.#checkGuest(timers, { lease, grantedAt })
-        : this.#options.propose({ type: "expireLease", lease, term, grantedAt });
-    ending.then(ended, () => {
-      ended();
-      timers.retry(lease);
-    });
-  }
-
-  #isGuest(lease: bigint): boolean {
-    const row = this.#options.reader.lease(lease);
-    return row !== undefined && isGuest(row);
-  }
-
-  async #checkGuest(timers: LeaseTimers, guest: LeaseRef): Promise<void> {
-    const { lease, grantedAt } = guest;
-    const { otherShards } = this.#options;
-    // Ask shard 0, which grants leases, how long this one has left. Without a reply, retry.
-    const isHome = this.#tenure?.start.settings.sharding?.shard === 0;
-    const remainingMs = (await otherShards?.remainingMs(lease)) ?? (isHome ? 0 : GUEST_CHECK_MS);
-    if (remainingMs === 0) {
-      await this.#options.propose({ type: "shard", step: { type: "endGuest", ...guest } });
-    } else if (timers.has(lease) && timers.grantedAt(lease) === grantedAt) {
-      timers.begin(lease, { ttlMs: Math.min(remainingMs, GUEST_CHECK_MS), grantedAt });
-    }
+    const ended = (isRetried: boolean): void => {
+      tenure.ending -= weight;
+      if (isRetried) timers.retry(lease);
+    };
+    this.#options.propose({ type: "expireLease", lease, term, grantedAt }).then(
+      (result) => ended(result.type === "failed" && result.code === "WRONG_SHARD"),
+      () => ended(true),
+    );
   }
 }

@@ -2,7 +2,6 @@
 
 import type { RecoverShardsRequest } from "@kvcluster/protocol";
 import {
-  type JsonKey,
   type KeyBounds,
   type KeyLocation,
   type MoveRequest,
@@ -21,15 +20,11 @@ import {
   keyInterval,
   LAST,
   type Move,
-  type Partition,
-  partitionOf,
   toBound,
 } from "../../kv/index.ts";
 import { tolerate } from "../../replica/index.ts";
-import type { DryRunClient } from "../../shards/index.ts";
 import {
   findHotspots,
-  hasNewPrefixes,
   isSettled,
   loadIn,
   type Shards,
@@ -58,7 +53,7 @@ export class Sharding {
   async status(caller: Caller): Promise<ShardsResponse> {
     const router = this.#gate.shardsForAdmin(caller);
     if (router === null) return this.#unsharded(caller);
-    const { topology, dryRun } = router;
+    const { topology } = router;
     const confirmed = await refresh(topology, [topology.home]);
     if (topology.map.version === 0) return { ...this.#unsharded(caller), confirmed };
     // Read the shard map first, so the shards' ranges read next include all moves it shows done.
@@ -72,9 +67,7 @@ export class Sharding {
       version: map.version,
       confirmed,
       retainMs: map.retainMs,
-      dryRun: topology.isSharded ? [] : dryRun.clients(map.prefixes).map(toDryRunClient),
       prefixes: map.prefixes.map(toText),
-      pendingPrefixes: hasNewPrefixes(map) ? map.wantedPrefixes.map(toText) : null,
       balance: map.balances,
       settled: isSettled(map),
       shards: shards.map(({ number, clusterId, isDown, leader, position }) => ({
@@ -92,39 +85,34 @@ export class Sharding {
       requested: map.goal && { ...toBounds(map.goal), shard: map.goal.to },
       move,
       lastMove: map.last && describeEnded(map.last.move, map.last.cancelReason),
-      hotspots: hotspots.map(({ partition, ...rest }) => ({
-        ...rest,
-        partition: nameOf(partition),
-      })),
+      hotspots: hotspots.map(({ shard, key }) => ({ shard, key: keyToJson(fromBound(key)) })),
     };
   }
 
   /**
-   * Returns a key's partition and shard. The key needn't exist, and the shard needn't be up.
+   * Returns a key's shard. The key needn't exist, and the shard needn't be up.
    * @throws ReplicaError SHARD_UNAVAILABLE if this node can't find out
    */
   async locate(caller: Caller, key: Uint8Array): Promise<KeyLocation> {
     const topology = this.#gate.shardsForAdmin(caller)?.topology;
-    if (topology === undefined) return { partition: null, shard: 0 };
+    if (topology === undefined) return { shard: 0 };
     const deadline = topology.deadline(caller.deadlineMs);
     const bound = toBound(key);
     await refresh(topology, topology.shards);
     for (;;) {
       const pieces = topology.route(keyInterval(bound));
       const shard = typeof pieces === "string" ? undefined : pieces[0]?.shard.number;
-      if (shard !== undefined) {
-        return { partition: nameOf(partitionOf(topology.map.prefixes, bound)), shard };
-      }
+      if (shard !== undefined) return { shard };
       await topology.awaitOwner(bound, deadline);
     }
   }
 
-  /** Sets the store's shards and the key prefixes that are spread over them. It's idempotent. */
+  /** Sets the store's shards and the hints for cutting its keys. It's idempotent. */
   configure(caller: Caller, request: ShardingRequest): Promise<ShardsResponse> {
-    const { shards, prefixes, balance = true, retainMs = SHARD_RETAIN_MS_DEFAULT } = request;
-    const bounds = prefixes.map((prefix) => toBound(Buffer.from(prefix)));
+    const { shards, prefixes, balance, retainMs } = request;
+    const bounds = prefixes?.map((prefix) => toBound(Buffer.from(prefix)));
     const spec = { shards, prefixes: bounds, balances: balance, retainMs };
-    const about = { prefixes, shards: shards.length + 1 };
+    const about = { prefixes, shards: shards && shards.length + 1 };
     return this.#change(caller, { action: "configureShards", about }, ({ admin }) =>
       admin.configure(spec, caller.deadlineMs),
     );
@@ -182,9 +170,7 @@ export class Sharding {
       version: 0,
       confirmed: false,
       retainMs: SHARD_RETAIN_MS_DEFAULT,
-      dryRun: [],
       prefixes: [],
-      pendingPrefixes: null,
       balance: false,
       settled: true,
       shards: [{ number: 0, phase: "active", ...address, ...health, ...usage }],
@@ -205,7 +191,7 @@ export interface ShardingStats {
   readonly move:
     | (Pick<MoveStatus, "copiedBytes" | "totalBytes"> & { readonly ageMs: number })
     | null;
-  readonly hotspots: readonly Omit<ShardsResponse["hotspots"][number], "partition">[];
+  readonly hotspots: readonly { readonly shard: number }[];
 }
 
 /** Returns sharding metrics without contacting other nodes. Null without several shards. */
@@ -231,13 +217,7 @@ async function refresh(topology: Topology, shards: Topology["shards"]): Promise<
   return !(await Promise.all(barriers)).includes(null);
 }
 
-function toDryRunClient({ lastSeenMs, ...client }: DryRunClient): ShardsResponse["dryRun"][number] {
-  return { ...client, lastSeen: new Date(lastSeenMs).toISOString() };
-}
 
-function nameOf(partition: Partition): JsonKey | null {
-  return partition.isDefault ? null : toBounds(partition).start;
-}
 
 function toText(prefix: string): string {
   return Buffer.from(fromBound(prefix)).toString();

@@ -131,26 +131,13 @@ export class Keys {
    * Applies a write atomically. After an error nothing has changed, unless its outcome is
    * "unknown".
    *
-   * @param isAtomic false lets a batch or range delete span partitions. Each is all or nothing.
    * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, VALUE_TOO_LARGE, BATCH_TOO_LARGE, DUPLICATE_KEY,
    * CONDITION_FAILED, KEY_NOT_FOUND, RANGE_TOO_LARGE, LEASE_NOT_FOUND, LEASE_FULL, QUOTA_EXCEEDED,
    * IDEMPOTENCY_KEY_REUSED; for a compaction REVISION_COMPACTED, REVISION_IN_FUTURE
    */
-  async write<W extends Write>(
-    caller: Caller,
-    write: W,
-    isAtomic = true,
-  ): Promise<ResultOf<W["type"]>> {
-    if (!isAtomic && caller.idempotency !== undefined) {
-      throw new ApiError(
-        "UNSUPPORTED_HEADER",
-        "Idempotency-Key can't be combined with atomic=false",
-      );
-    }
+  async write<W extends Write>(caller: Caller, write: W): Promise<ResultOf<W["type"]>> {
     checkSizes(write, this.#limits);
-    const span = isAtomic ? undefined : "splitWrite";
-    const replica = this.#gate.authorize(caller, permissionsFor(write), span);
-    const proposal = !isAtomic && this.#gate.isSharded ? { ...write, isSplit: true } : write;
+    const replica = this.#gate.authorize(caller, permissionsFor(write));
     const leases = leasesOf(write);
     const { uploads } = this.#reads.memory;
     const operationsBytes = write.type === "batch" ? write.operations.length * OPERATION_BYTES : 0;
@@ -158,7 +145,7 @@ export class Keys {
     try {
       const repeated =
         leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
-      return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, proposal)));
+      return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, write)));
     } finally {
       uploads.release(caller.identity, operationsBytes);
     }
@@ -281,8 +268,7 @@ export class Keys {
     const replica = isEmptySpan(query.range)
       ? this.#gate.authorizeNoKeys(caller)
       : this.#gate.authorize(caller, [{ verb: "read", ranges: [query.range] }]);
-    const coversDirectory = query.range.end === null;
-    await replica.catchUp({ ...consistency, coversDirectory }, caller.deadlineMs);
+    await replica.catchUp(consistency, caller.deadlineMs);
     const reader = {
       replica,
       client: caller.identity,

@@ -28,7 +28,7 @@ import {
   transactionBytes,
   WriteSet,
 } from "../../kv/index.ts";
-import type { ReplicaPort, StaleLimit } from "../../replica/index.ts";
+import { ReplicaError, type ReplicaPort, type StaleLimit } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Permission } from "../authorization.ts";
 import type { Caller, Gate } from "../gate.ts";
@@ -225,10 +225,8 @@ export class Transactions {
   }
 
   #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
-    // A stored result and an audit entry must be a transaction's, and shards route a transaction by
-    // rules of their own.
-    const { isSharded, isAudited } = this.#gate;
-    const isPlain = caller.idempotency === undefined && !isSharded && !isAudited;
+    // A stored result and an audit entry must be a transaction's.
+    const isPlain = caller.idempotency === undefined && !this.#gate.isAudited;
     const put = isPlain && this.#options.tasks.hasTime ? toConditionalPut(request) : null;
     return put === null || commandBytes(put) > this.#options.limits.bodyBytesMax / 4
       ? this.#runAny(caller, request, responder)
@@ -248,7 +246,7 @@ export class Transactions {
       { verb: "read", ranges },
       { verb: "write", ranges },
     ];
-    const replica = this.#gate.authorize(caller, permissions, "atomicRead");
+    const replica = this.#gate.authorize(caller, permissions);
     const startedMs = performance.now();
     const call = { caller, replica, endsAtMs: startedMs + caller.deadlineMs };
     const command = { ...put, value: sealer.seal(put.key, put.value) };
@@ -284,7 +282,7 @@ export class Transactions {
     const replica =
       permissions.length === 0
         ? this.#gate.authorizeNoKeys(caller)
-        : this.#gate.authorize(caller, permissions, "atomicRead");
+        : this.#gate.authorize(caller, permissions);
     const call = { caller, replica, endsAtMs: performance.now() + caller.deadlineMs };
     const partsBytes = parts > UNRESERVED_PARTS_MAX ? parts * PART_BYTES : 0;
     if (partsBytes > 0) memory.uploads.reserve(caller.identity, partsBytes);
@@ -644,7 +642,7 @@ function responseError(
   { revision, changes }: Decision,
   isRepeated: boolean,
 ): unknown {
-  if (!(cause instanceof ApiError)) return cause;
+  if (!(cause instanceof ApiError || cause instanceof ReplicaError)) return cause;
   if (isRepeated && cause.code === "REVISION_COMPACTED") {
     const why = "is compacted; it was executed before, and nothing was changed now";
     return new ApiError(cause.code, `what the transaction has read ${why}`, { revision });

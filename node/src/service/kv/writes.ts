@@ -190,6 +190,8 @@ export function rejectionOf(
       return new ApiError(code, "another import or another client has written to the store");
     case "IMPORT_INVALID":
       return new ApiError(code, `the changes don't follow from the store's revision ${revision}`);
+    case "LOCKED":
+      return new ApiError("OVERLOADED", "other transactions kept the key locked; nothing was changed");
     case "WRONG_SHARD":
       return new ApiError("SHARD_UNAVAILABLE", "the key is on a shard that this node can't reach");
     case "DUPLICATE_KEY":

@@ -16,7 +16,7 @@ import { type Clients, clientKey } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import { decodeOwner, encodeOwner } from "./owner.ts";
 import { PrefixSet } from "./prefix-set.ts";
-import { findDenial, type LeaseUse, locateKeys, NEEDS_ALL_KEYS } from "./rights.ts";
+import { findDenial, type LeasedKeys, type LeaseUse, locateKeys, NEEDS_ALL_KEYS } from "./rights.ts";
 
 /** A lease with its remaining time, and those of its keys that the caller may read. */
 export interface LeaseDetails {
@@ -107,7 +107,7 @@ export class Leases {
     const replica = this.#gate.authorizeLeases(caller);
     const { identity } = caller;
     const id = lease ?? newId();
-    const grant = () => this.#grant(replica, caller, { id, isChosen: lease !== null, ttlMs });
+    const grant = () => this.#grant(replica, caller, { id, ttlMs });
     if (identity === null) return await grant();
     try {
       return await this.#clients.grantLease(identity, { id, grant }, (ids) =>
@@ -145,14 +145,8 @@ export class Leases {
   async #grant(
     replica: ReplicaPort,
     caller: Caller,
-    {
-      id,
-      isChosen,
-      ttlMs,
-    }: { readonly id: bigint; readonly isChosen: boolean; readonly ttlMs: number },
+    { id, ttlMs }: { readonly id: bigint; readonly ttlMs: number },
   ): Promise<bigint> {
-    if (isChosen && this.#gate.isSharded)
-      await this.#shards?.current()?.leases.clear(id, caller.deadlineMs);
     const name = [caller.identity?.subject, caller.peer?.remoteAddress]
       .filter(Boolean)
       .join(" at ");
@@ -237,7 +231,7 @@ export class Leases {
     id: bigint,
     { withKeys }: { readonly withKeys: boolean },
   ): Promise<LeaseDetails> {
-    const replica = this.#gate.authorizeLeaseReads(caller);
+    const replica = this.#gate.authorizeNoKeys(caller);
     await replica.readBarrier(caller.deadlineMs);
     const [lease] = await replica.getLeases([id]);
     if (lease === undefined) throw rejectionOf("LEASE_NOT_FOUND", 0);
@@ -303,18 +297,19 @@ export class Leases {
    */
   async list(caller: Caller, from: bigint, max: number): Promise<readonly LeaseRow[]> {
     const endsAtMs = performance.now() + caller.deadlineMs;
-    const replica = this.#gate.authorizeLeaseReads(caller);
+    const replica = this.#gate.authorizeNoKeys(caller);
     await replica.readBarrier(caller.deadlineMs);
     const readable = this.#prefixes(caller, "read");
     if (readable.hasAllKeys || this.#gate.allows(caller, { verb: "admin", ranges: [] })) {
       return await replica.listLeases(from, max);
     }
     const visible: LeaseRow[] = [];
+    const source = this.#keysToCheck(replica, readable);
     for (let next = from; performance.now() < endsAtMs && !caller.call?.isClosed; ) {
       const last = await this.#memory.pages.run(ownerOf(caller), caller.deadlineMs, async () => {
         await this.#nextSlice(ownerOf(caller));
         const page = await replica.listLeases(next, max);
-        const keys = await Promise.all(page.map(({ id }) => locateKeys(replica, id, readable)));
+        const keys = await Promise.all(page.map(({ id }) => locateKeys(source, id, readable)));
         visible.push(...page.filter((_, at) => keys[at] !== "outside"));
         return page[max - 1];
       });
@@ -349,8 +344,8 @@ export class Leases {
         return;
       }
       const attached = own.flatMap(({ key }) => (key === undefined ? [] : [key]));
-      const use = { writable, attached, isSharded: this.#gate.isSharded };
-      const denial = await findDenial(replica, lease, use).catch((error) => {
+      const keys = this.#keysToCheck(replica, writable);
+      const denial = await findDenial(keys, lease, { writable, attached }).catch((error) => {
         if (unchecked === undefined || codeOf(error) !== "SHARD_UNAVAILABLE") throw error;
         unchecked.set(id, error);
         return null;
@@ -359,6 +354,14 @@ export class Leases {
     });
     await Promise.all(checks);
     return denied;
+  }
+
+  /** Returns a reader of leases' keys that skips the shards whose keys are all under `allowed`. */
+  #keysToCheck(replica: ReplicaPort, allowed: PrefixSet): LeasedKeys {
+    const leases = this.#shards?.current()?.leases;
+    if (leases === undefined) return replica;
+    const skips = (prefix: Uint8Array): boolean => allowed.has(prefix);
+    return { leasedKeys: (id, from, max) => leases.keys({ id, skips }, from, max) };
   }
 
   /** Checks that the caller may use the lease. @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */

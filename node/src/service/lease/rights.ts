@@ -6,7 +6,6 @@
  * attach a key that keeps its creator from renewing it. So a lease also stores the prefixes that
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
-import { fromBound, LAST, toBound } from "../../kv/index.ts";
 import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { decodeOwner } from "./owner.ts";
 import type { PrefixSet } from "./prefix-set.ts";
@@ -17,6 +16,8 @@ export interface LeaseUse {
   readonly key?: Uint8Array;
 }
 
+export type LeasedKeys = Pick<ReplicaPort, "leasedKeys">;
+
 /** How many of a lease's keys to read at once. With two, a one-key lease takes one read. */
 const KEYS_PER_SEEK = 2;
 
@@ -25,7 +26,7 @@ const KEYS_PER_SEEK = 2;
  * skips from prefix to prefix, so its cost doesn't depend on the number of keys.
  */
 export async function locateKeys(
-  replica: ReplicaPort,
+  replica: LeasedKeys,
   id: bigint,
   prefixes: PrefixSet,
 ): Promise<"none" | "inside" | "outside"> {
@@ -47,19 +48,16 @@ export async function locateKeys(
  * @param use the prefixes that the client may write, and the keys that it wants to attach
  */
 export async function findDenial(
-  replica: ReplicaPort,
+  replica: LeasedKeys,
   lease: LeaseRow,
   use: {
     readonly writable: PrefixSet;
     readonly attached: readonly Uint8Array[];
-    readonly isSharded: boolean;
   },
 ): Promise<string | null> {
   const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
   const creator = decodeOwner(lease.owner).writable;
-  // Skip reading the lease's keys if the caller may write the whole range that contains them.
-  if (use.isSharded && isSpanInside(lease, writable) && writable.covers(creator)) return null;
   const keys = await locateKeys(replica, lease.id, writable);
   if (keys === "outside") return NEEDS_ALL_KEYS;
   // A client that may write every key that the lease's creator could write may use the lease.
@@ -72,9 +70,5 @@ export async function findDenial(
     : "the lease's creator may not write this key, and could no longer renew the lease";
 }
 
-function isSpanInside({ span }: LeaseRow, prefixes: PrefixSet): boolean {
-  const end = span === undefined ? null : prefixes.endOf(fromBound(span.start));
-  return span !== undefined && end !== null && span.end <= (toBound(end) || LAST);
-}
 
 export const NEEDS_ALL_KEYS = 'it needs "write" on all keys of the lease';

@@ -61,8 +61,6 @@ export interface Hold {
 export type Proposal = Command & {
   /** The keys that a transaction is expected to delete, which frees space. */
   readonly expectedDeletes?: readonly DeleteOperation[];
-  /** Whether the batch isn't atomic, so that its deletes can't free quota for its puts. */
-  readonly isSplit?: boolean;
 };
 
 type Reader = Pick<ReplicaPort, "getMany">;
@@ -271,7 +269,7 @@ async function growthOf(
       const record = records[at];
       const freed = record ? { keys: 1, bytes: key.length + valueBytes(record) } : none;
       const change = minus(storedBy(operation), freed);
-      changes.push({ key, ...(command.isSplit ? atLeast(change, none) : change) });
+      changes.push({ key, ...change });
     }
     rest = rest.slice(records.length);
   }

@@ -2,13 +2,15 @@
  * Reads the values for a page of watch events from other shards, many in one call. A watch encodes
  * its events one by one, so each value would otherwise take a round trip.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { type Revision, toRevision } from "../../kv/index.ts";
-import type { GetResult } from "../../replica/index.ts";
+import { type GetResult, tolerate } from "../../replica/index.ts";
 import type { Shards } from "../../shards/index.ts";
 import { type Change, toOrder } from "./changes.ts";
 
 const READS_MAX = 128;
+const RETRY_MS = 100;
 const CACHE_BYTES_MAX = 4 * 1024 * 1024;
 /** The heap size of a cached result, excluding its key and value. */
 const RESULT_BYTES = 512;
@@ -33,6 +35,30 @@ export class ValueReadAhead {
     if (page.length < 2) return;
     const reference = new WeakRef(page);
     for (const change of page) this.#pages.set(change, reference);
+  }
+
+  /**
+   * Fetches the first values of a page, so that sending it doesn't wait for a shard. If one is down,
+   * it tries again until that is back, or the watch is closed.
+   */
+  async preload(
+    page: readonly Change[],
+    withPrevious: boolean,
+    isClosed: () => boolean,
+  ): Promise<void> {
+    let bytes = 0;
+    for (const change of page) {
+      const { type, revision, created } = change;
+      const wanted = type === "put" ? [revision] : [];
+      if (withPrevious && !created) wanted.push(toRevision(revision - 1));
+      for (const at of wanted) {
+        let result = await this.read(change, at).catch(tolerate);
+        for (; result === null && !isClosed(); result = await this.read(change, at).catch(tolerate))
+          await sleep(RETRY_MS, undefined, { ref: false });
+        bytes += RESULT_BYTES + (result?.type === "found" ? result.record.value.length : 0);
+        if (result === null || bytes > CACHE_BYTES_MAX / 4) return;
+      }
+    }
   }
 
   /** Reads a change's key at a revision. See `ChangePorts.read`. */

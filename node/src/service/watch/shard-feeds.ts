@@ -7,7 +7,6 @@
  */
 
 import { type Interval, keyInterval, overlaps } from "../../kv/index.ts";
-import { tolerate } from "../../replica/index.ts";
 import { Feed, type ShardSet, type Shards } from "../../shards/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
@@ -87,35 +86,18 @@ export class ShardFeeds {
     }
   }
 
-  /**
-   * Before a watch starts at a revision, raises the shards of its range to that revision, skipping
-   * any that are down. Otherwise they could write below it, and the watch would miss that.
-   */
-  async prepare(range: WatchedRange<Watch>, revision: number): Promise<void> {
-    const { topology, reads } = this.#options.shards;
-    const set = topology.holders(intervalOf(range));
-    const holders = topology.membersOf(set);
-    if (!this.isSharded || holders.every(({ position }) => position.revision >= revision)) return;
-    if (!(await reads.exists(revision).catch(tolerate))) return;
-    await Promise.all(holders.map((shard) => shard.advanceTo(revision).catch(tolerate)));
-    // Repeat the watch's preparation if its keys turn out to have moved to other shards.
-    if (topology.holders(intervalOf(range)) !== set) await this.prepare(range, revision);
+  /** Returns a revision that covers every acknowledged write. Only shard 0 is needed for that. */
+  async newest(deadlineMs: number): Promise<number> {
+    const { topology } = this.#options.shards;
+    await topology.home.readBarrier(topology.deadline(deadlineMs));
+    return topology.revision;
   }
 
-  /** Returns a revision with all acknowledged writes to the watched keys, or null on an outage. */
-  newest(watches: Iterable<Watch>, deadlineMs: number): Promise<number | null> {
-    const { topology, reads } = this.#options.shards;
-    const set = this.#feedsOf(watches).reduce((all, [one]) => all | one, 0);
-    const shards = set === 0 ? [topology.own] : topology.membersOf(set);
-    return reads.snapshot(shards, topology.deadline(deadlineMs)).catch(tolerate);
-  }
-
-  /** Whether the watches have reached a revision. Asks any shards below it to advance to it. */
+  /** Whether the watches have reached a revision. Asks any shards below it to close it. */
   reach(watches: Iterable<Watch>, revision: number): boolean {
     const late = this.#feedsOf(watches).filter(([, one]) => one.dispatcher.dispatched < revision);
     const set = late.reduce((all, [one]) => all | one, 0);
-    for (const shard of this.#options.shards.topology.membersOf(set))
-      shard.advanceTo(revision).catch(tolerate);
+    for (const shard of this.#options.shards.topology.membersOf(set)) shard.hurry(revision);
     return late.length === 0;
   }
 

@@ -9,15 +9,10 @@ import {
   ALL_KEYS,
   clip,
   covers,
-  findCut,
   hull,
   type Interval,
   type Move,
-  type Partition,
-  partitionOf,
-  prefixInterval,
   type ShardMap,
-  subtract,
 } from "../../kv/index.ts";
 import { loadIn, type Survey, sizeIn } from "./survey.ts";
 
@@ -37,7 +32,7 @@ export type Proposal = Omit<Move, "id" | "startedAtMs">;
 type Metric = keyof typeof SIGNIFICANT;
 
 export interface BalanceFacts {
-  readonly map: Pick<ShardMap, "shards" | "prefixes" | "wantedPrefixes" | "goal">;
+  readonly map: Pick<ShardMap, "shards" | "prefixes" | "goal">;
   /** The size and load of each shard, indexed by shard number. */
   readonly surveys: readonly Survey[];
   readonly nowMs: number;
@@ -110,9 +105,7 @@ export function drain(facts: BalanceFacts): Proposal | null {
     let bytes = 0;
     const beyond = clip(source.chunks, whole).find((chunk, at) => {
       bytes += chunk.bytes;
-      return (
-        at > 0 && bytes > bytesMax && findCut(map.prefixes, { ...whole, end: chunk.start }) === null
-      );
+      return at > 0 && bytes > bytesMax;
     });
     const move = propose(
       source,
@@ -140,15 +133,14 @@ export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
 
 /** In an empty store, gives a new shard an equal slice of the key space from "a" to "z". */
 function presplit({ map, surveys }: BalanceFacts, target: Survey): Proposal | null {
-  const [prefix] = map.prefixes;
+  const [prefix = ""] = map.prefixes;
   const letter = (shard: number): string =>
     String.fromCharCode(97 + Math.round((26 * shard) / surveys.length));
   const share = {
     start: `${prefix}${letter(target.shard)}`,
     end: `${prefix}${letter(target.shard + 1)}`,
   };
-  const move =
-    prefix === undefined ? null : gather(surveys, share, { to: target.shard, reason: "fill" });
+  const move = gather(surveys, share, { to: target.shard, reason: "fill" });
   const isCheap =
     move !== null && move.size.bytes < SIGNIFICANT.bytes && hasSpaceFor(target, move.size.bytes);
   return isCheap ? move : null;
@@ -183,15 +175,14 @@ interface Offer {
   readonly groups: readonly (readonly Run[])[];
 }
 
-function offerOf({ map, nowMs }: BalanceFacts, terms: Omit<Offer, "groups">): Offer {
+function offerOf({ nowMs }: BalanceFacts, terms: Omit<Offer, "groups">): Offer {
   const { metric, source, isFill } = terms;
   const free = source.owned.filter(({ restsUntilMs }) => isFill || restsUntilMs <= nowMs);
   const items =
     metric === "bytes"
       ? source.chunks.map(({ start, end, bytes }) => ({ start, end, weight: bytes }))
       : source.load.map(({ start, end, perSecond }) => ({ start, end, weight: perSecond }));
-  const canMove = (run: Interval): boolean =>
-    covers(free, run) && findCut(map.prefixes, run) === null;
+  const canMove = (run: Interval): boolean => covers(free, run);
   const groups: Run[][] = [];
   for (const [at, item] of items.entries()) {
     const last = groups.at(-1)?.at(-1);
@@ -252,46 +243,15 @@ function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   return runs;
 }
 
-/** A partition so large or busy that it would overload any shard, since it can't be split. */
+/** A key so busy that it would overload any shard. */
 export interface Hotspot {
   readonly shard: number;
-  readonly partition: Partition;
-  readonly kind: "hot" | "large";
+  readonly key: string;
 }
 
 export function findHotspots(facts: BalanceFacts): readonly Hotspot[] {
-  const [bytesMax, requestsMax] = [limitOf(facts, "bytes"), limitOf(facts, "requests")];
-  return facts.surveys.flatMap((one) => {
-    const spot = (kind: Hotspot["kind"], key: string): Hotspot => ({
-      shard: one.shard,
-      kind,
-      partition: partitionOf(facts.map.prefixes, key),
-    });
-    const large =
-      measure("bytes", one) > bytesMax
-        ? one.chunks.filter(({ bytes }) => bytes > Math.min(bytesMax, MOVE_BYTES_MAX))
-        : [];
-    return [
-      ...one.load
-        .filter(({ perSecond }) => perSecond > requestsMax)
-        .map(({ start }) => spot("hot", start)),
-      ...large.flatMap(({ onlyIn }) => (onlyIn === null ? [] : [spot("large", onlyIn)])),
-    ];
-  });
-}
-
-/** Picks the next move that returns keys to shard 0 after their partition prefix is removed. */
-export function gatherRemoved({ map, surveys }: BalanceFacts): Proposal | null {
-  const { prefixes, wantedPrefixes } = map;
-  for (const removed of prefixes.filter((one) => !wantedPrefixes.includes(one))) {
-    const staying = wantedPrefixes
-      .filter((one) => one.startsWith(removed))
-      .map(prefixInterval)
-      .filter((one) => findCut(prefixes, one) === null);
-    for (const part of staying.reduce<readonly Interval[]>(subtract, [prefixInterval(removed)])) {
-      const move = gather(surveys, part, { to: 0, reason: "gather" });
-      if (move !== null) return move;
-    }
-  }
-  return null;
+  const requestsMax = limitOf(facts, "requests");
+  return facts.surveys.flatMap(({ shard, load }) =>
+    load.filter(({ perSecond }) => perSecond > requestsMax).map(({ start }) => ({ shard, key: start })),
+  );
 }

@@ -19,6 +19,8 @@ import type { Census, Chunk } from "../rpc/calls.ts";
 export const BOUND_LENGTH_MAX = 512;
 
 const KEYS_PER_STEP = 512;
+/** A partition is cut into chunks of this size, so that the balancer can split a large one. */
+const CHUNK_BYTES_MAX = 64 * 1024 * 1024;
 /** How many key ranges a shard's size scan aims to report. At twice that, small ones merge. */
 const CHUNKS = 512;
 /** The size scan rests for these multiples of its work time: after a step, and after a scan. */
@@ -82,7 +84,7 @@ function layoutOf({ owned, map }: ShardState): string {
   return JSON.stringify([owned, map.prefixes]);
 }
 
-/** Returns the ranges that a shard owns, split at the bounds of the declared prefixes. */
+/** Returns the ranges that a shard owns, split at the bounds of the hinted prefixes. */
 function regionsOf({ owned, map }: ShardState): readonly Interval[] {
   const intervals = [...owned, ...map.prefixes.map(prefixInterval)];
   const bounds = intervals.flatMap(({ start, end }) => [start, end]).sort();
@@ -121,12 +123,16 @@ export class Chunks {
       const { start, end } = partitionOf(this.#prefixes, key);
       const onlyIn = key.slice(0, BOUND_LENGTH_MAX);
       this.#partitionEnd = end;
-      if (last.keys > 0 && start.length <= BOUND_LENGTH_MAX) {
+      if (last.keys > 0 && start > last.start && start.length <= BOUND_LENGTH_MAX) {
         this.list.push({ start, end: last.end, keys: 1, bytes, onlyIn });
         last.end = start;
         return;
       }
       last.onlyIn = last.keys === 0 ? onlyIn : null;
+    } else if (last.bytes >= CHUNK_BYTES_MAX && key.length <= BOUND_LENGTH_MAX) {
+      this.list.push({ start: key, end: last.end, keys: 1, bytes, onlyIn: null });
+      Object.assign(last, { end: key, onlyIn: null });
+      return;
     }
     last.keys += 1;
     last.bytes += bytes;

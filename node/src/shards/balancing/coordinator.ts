@@ -24,9 +24,7 @@ import {
   fill,
   findHotspots,
   gather,
-  gatherRemoved,
   type Hotspot,
-  hasSpaceFor,
   type Proposal,
   rebalance,
 } from "./balancer.ts";
@@ -41,15 +39,12 @@ const BACKOFF_MS = 30_000;
 
 type Change = Partial<ShardMap> | null;
 
-/** Reports whether no key range move or change of shards or prefixes is running or pending. */
+/** Reports whether no key range move or change of shards is running or pending. */
 export function isSettled(map: ShardMap): boolean {
   const isActive = map.shards.every(({ phase }) => phase === "active");
-  return isActive && map.move === null && map.goal === null && !hasNewPrefixes(map);
+  return isActive && map.move === null && map.goal === null;
 }
 
-export function hasNewPrefixes({ prefixes, wantedPrefixes }: ShardMap): boolean {
-  return JSON.stringify(prefixes) !== JSON.stringify(wantedPrefixes);
-}
 
 function hasFormerHome(shard: ShardClient, home: ShardClient): boolean {
   return (stateOf(shard).map.shards[0] ?? home).clusterId !== home.clusterId;
@@ -177,11 +172,6 @@ export class Coordinator {
 
   async #planAutomatic(map: ShardMap, facts: BalanceFacts): Promise<Change> {
     const { surveys } = facts;
-    if (hasNewPrefixes(map)) {
-      const move = gatherRemoved(facts);
-      if (move === null) return { prefixes: map.wantedPrefixes };
-      return surveys[0] && hasSpaceFor(surveys[0], move.size.bytes) ? this.#start(map, move) : null;
-    }
     if (map.shards.at(-1)?.phase === "draining") {
       return this.#start(map, drain(facts)) ?? (await this.#removeDrained(map));
     }
@@ -217,9 +207,8 @@ export class Coordinator {
       return null;
     if (this.#options.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
     const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
-    await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
-    // Before removing a shard, raise shard 0's revision, so the store's revision never drops.
-    await this.#topology.home.advanceTo(this.#topology.revision);
+    const results = await Promise.all(shards.map((one) => one.step({ type: "forget", revision })));
+    if (results.some(({ type }) => type === "failed")) return null;
     return { shards: map.shards.slice(0, -1) };
   }
 }

@@ -43,26 +43,45 @@ export async function survey(topology: Topology, shard: ShardClient): Promise<Su
     ),
   ]);
   const state = stateOf(shard);
-  const load = new Map<string, PartitionLoad>();
-  for (const { keys, perSecond } of loads.filter((one) => one !== null)) {
-    for (const key of keys.filter((one) => owns(state, keyInterval(one)))) {
-      const { start, end } = partitionOf(topology.map.prefixes, key);
-      load.set(start, {
-        start,
-        end,
-        perSecond: (load.get(start)?.perSecond ?? 0) + perSecond / keys.length,
-      });
-    }
-  }
+  const samples = loads.flatMap((one) =>
+    (one?.keys ?? [])
+      .filter((key) => owns(state, keyInterval(key)))
+      .map((key) => ({ key, perSecond: (one?.perSecond ?? 0) / (one?.keys.length ?? 1) })),
+  );
   const isSettled = before.adopted === state.adopted && before.decided.move === state.decided.move;
   return {
     shard: shard.number,
     owned: state.owned,
     chunks: census?.chunks.filter((chunk) => owns(state, chunk)) ?? [],
     isCurrent: isSettled && census?.isCurrent === true,
-    load: [...load.values()].sort(byStart),
+    load: loadByPartition(samples, topology.map.prefixes),
     freeBytes: free.length === 0 ? 0 : Math.min(...free),
   };
+}
+
+interface Sample {
+  readonly key: string;
+  readonly perSecond: number;
+}
+
+/** Sums sampled requests by partition, or by key in one that has most of the shard's load. */
+function loadByPartition(
+  samples: readonly Sample[],
+  prefixes: readonly string[],
+): readonly PartitionLoad[] {
+  const rateOf = (some: readonly Sample[]): number =>
+    some.reduce((sum, { perSecond }) => sum + perSecond, 0);
+  const sum = (some: readonly Sample[], hints: readonly string[]) =>
+    Array.from(Map.groupBy(some, ({ key }) => partitionOf(hints, key).start).values(), (own) => ({
+      ...partitionOf(hints, own[0]?.key ?? ""),
+      perSecond: rateOf(own),
+      own,
+    }));
+  const perSecondMax = rateOf(samples) / 2;
+  return sum(samples, prefixes)
+    .flatMap((one) => (one.perSecond > perSecondMax ? sum(one.own, []) : one))
+    .map(({ start, end, perSecond }) => ({ start, end, perSecond }))
+    .sort(byStart);
 }
 
 /** Caches running totals of key range sizes, since the balancer sums thousands of ranges. */

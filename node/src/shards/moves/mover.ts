@@ -1,10 +1,11 @@
 /** Runs on a shard's leader, and executes that shard's steps in moving keys between shards. */
-import { type CommandResult, type Incoming, toRevision } from "../../kv/index.ts";
+import { type CommandResult, type ImportedChange, type Incoming, NO_LEASE, toRevision } from "../../kv/index.ts";
 import { sleep } from "../../replica/index.ts";
 import { updateMap } from "../admin.ts";
 import type { ShardsOptions } from "../ports.ts";
+import { prefixesOf } from "../routing/leases.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
-import { BACKGROUND_MS, TICK_MS } from "../tasks.ts";
+import { BACKGROUND_MS, CLOCK_MS, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
 /** The first time limit for blocking writes in a range move, at least half an election timeout. */
@@ -13,8 +14,6 @@ const FREEZE_MS_MAX = 500;
 const FREEZE_DOUBLINGS_MAX = 3;
 /** If a range move blocked writes too long, it waits this multiple of that limit to retry. */
 const THAWED_FACTOR = 4;
-/** How often an idle shard advances its revision to match the other shards. */
-const CLOCK_MS = 1000;
 /** How long a shard remembers a range that it gave away after that history was compacted. */
 const FORGET_MS = 120_000;
 
@@ -49,7 +48,7 @@ export class Mover {
     const isFirst = this.#lastFreeze.move !== facts.own.begun;
     const thawedMs = THAWED_FACTOR * this.#freezeLimitMs(facts);
     const mayFreeze = isFirst || nowMs - this.#lastFreeze.atMs > thawedMs;
-    const action = nextTargetAction({ ...facts, revision: own.position.revision, mayFreeze });
+    const action = nextTargetAction({ ...facts, mayFreeze });
     if (action === null) return false;
     if (action.type === "copy") return await this.#copy(action.incoming);
     if (action.step.type === "freeze") this.#lastFreeze = { move: facts.own.begun, atMs: nowMs };
@@ -80,14 +79,13 @@ export class Mover {
     return hasSucceeded(result);
   }
 
-  /** Raises this shard's revision and compaction point to the other shards', if it's behind. */
-  async followClock(): Promise<boolean> {
+  /** Compacts this shard's history as far as any other shard has. */
+  async followCompaction(): Promise<boolean> {
     const topology = this.#topology;
     const { own, shards } = topology;
     const revision = toRevision(
       Math.max(...shards.map(({ position }) => position.compactRevision)),
     );
-    await own.advanceTo(topology.revision);
     if (own.position.compactRevision < revision) {
       const command = { type: "compact", revision } as const;
       await own.call("propose", { command, writer: null }, topology.deadline(BACKGROUND_MS));
@@ -128,6 +126,7 @@ export class Mover {
       const value = change.version === 0 ? null : keys.reseal(change.key, change.value);
       return value === null ? change : { ...change, value };
     });
+    if (!(await this.#host(changes))) return false;
     const result = await own.step({
       type: "copy",
       move: move.id,
@@ -138,6 +137,15 @@ export class Mover {
       await this.#restAfter(startedMs);
     else if (cursor.isCaughtUp && stateOf(source).frozen === null) await sleep(runtime, TICK_MS);
     return hasSucceeded(result);
+  }
+
+  /** Makes this shard a host of the copied keys' leases, so that it learns when they end. */
+  async #host(changes: readonly ImportedChange[]): Promise<boolean> {
+    const { own, home } = this.#topology;
+    const prefixes = prefixesOf(changes.filter(({ lease }) => lease !== NO_LEASE));
+    if (own === home || prefixes.size === 0) return true;
+    const leases = Array.from(prefixes, ([lease, prefix]) => ({ lease, prefix }));
+    return hasSucceeded(await home.step({ type: "attach", shard: own.number, leases }));
   }
 
   async #cancel(move: number, cancelReason: string): Promise<boolean> {

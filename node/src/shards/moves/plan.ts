@@ -23,8 +23,6 @@ export interface Facts {
 }
 
 export interface TargetFacts extends Facts {
-  /** The revision of the shard that receives the key range, when its state was read. */
-  readonly revision: number;
   /** Whether a range move may block writes now. False for a while after its last attempt. */
   readonly mayFreeze: boolean;
 }
@@ -55,13 +53,10 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   }
   const { move, cursor, keys, bytes } = incoming;
   const source = states[move.from];
-  // Once the source shard has ended the move, take over the copied keys, or discard if canceled.
   if (source === undefined || source.decided.move >= move.id) {
-    const until = source?.decided.move === move.id ? source.decided.until : null;
-    return at(
-      own.shard,
-      until === null ? { type: "discard", move: move.id } : { type: "adopt", move: move.id, until },
-    );
+    // If the range was handed over, this shard adopts it by a decision of shard 0.
+    const isHandedOver = source?.decided.move === move.id && source.decided.until !== null;
+    return isHandedOver ? null : at(own.shard, { type: "discard", move: move.id });
   }
   if (map.cancelReason !== "") return null;
   if (!cursor.isCaughtUp) return { type: "copy", incoming };
@@ -69,15 +64,10 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
     const mayFreeze = facts.mayFreeze && hasStored(source, move);
     return mayFreeze ? at(move.from, { type: "freeze", move }) : { type: "copy", incoming };
   }
-  const copiedRevision = cursor.revision - 1;
-  if (copiedRevision < source.frozen.revision) return { type: "copy", incoming };
-  return at(move.from, {
-    type: "release",
-    move,
-    copiedRevision,
-    targetRevision: facts.revision,
-    size: { keys, bytes },
-  });
+  const { revision: frozenAt, settledAt } = source.frozen;
+  if (settledAt === null) return null;
+  if (cursor.revision <= settledAt) return { type: "copy", incoming };
+  return at(0, { type: "handover", move, frozenAt, size: { keys, bytes } });
 }
 
 export interface OwnFacts extends Facts {

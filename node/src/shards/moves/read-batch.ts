@@ -24,7 +24,7 @@ import type { ReplicaPort, StateReader } from "../../replica/index.ts";
 import type { RequestOf } from "../rpc/calls.ts";
 
 /** The limits of a move's batch, which is one log entry. Each may be exceeded by one record. */
-const BATCH = {
+export const BATCH = {
   eventBytes: 128 * 1024,
   changedBytes: 1024 * 1024,
   pageBytes: 256 * 1024,

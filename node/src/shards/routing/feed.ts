@@ -1,12 +1,14 @@
 /**
  * The events of a set of shards, merged in the order of their revisions. An event can be read once
- * every shard has reached its revision, so the feed advances those that lag.
+ * every shard has closed its revision, so the feed asks those that lag to do so.
  */
-import { type EventPosition, toRevision } from "../../kv/index.ts";
-import { type EventsResult, tolerate } from "../../replica/index.ts";
+import { type EventPosition, KEY_ORDER_SUB, toBound, toRevision } from "../../kv/index.ts";
+import type { EventsResult } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { READ_MS } from "../tasks.ts";
 import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
+
+type Event = Extract<EventsResult, { readonly type: "events" }>["events"][number];
 
 export class Feed {
   readonly #topology: Topology;
@@ -14,8 +16,6 @@ export class Feed {
   /** The oldest revision that this feed can serve. Older events may be on a removed shard. */
   readonly #floor: number;
   readonly #stops: readonly (() => void)[];
-  readonly #advancing = new Set<ShardClient>();
-  #isClosed = false;
 
   /** Opens a merged event feed of some shards. It calls `onRevision` whenever they advance. */
   constructor(topology: Topology, set: ShardSet, onRevision: (revision: number) => void) {
@@ -47,32 +47,19 @@ export class Feed {
       return { type: "compacted", revision: toRevision(this.#floor) };
     const deadline = this.#topology.deadline(READ_MS);
     const request = { from, bytesMax: Math.ceil(bytesMax / this.#shards.length) };
-    return mergeEvents(
-      await Promise.all(this.#shards.map((one) => one.call("events", request, deadline))),
+    const reads = this.#shards.map((one) =>
+      one.call("events", { ...request, closed: one.position.revision }, deadline),
     );
+    return mergeEvents(await Promise.all(reads));
   }
 
   close(): void {
-    this.#isClosed = true;
     for (const stop of this.#stops) stop();
   }
 
   #align(): void {
     const revision = highestRevision(this.#shards);
-    for (const shard of this.#shards) {
-      if (shard.position.revision >= revision || this.#advancing.has(shard)) continue;
-      this.#advancing.add(shard);
-      shard.advanceTo(revision).then(
-        () => {
-          this.#advancing.delete(shard);
-          if (!this.#isClosed) this.#align();
-        },
-        (error: unknown) => {
-          this.#advancing.delete(shard);
-          tolerate(error);
-        },
-      );
-    }
+    for (const shard of this.#shards) shard.hurry(revision);
   }
 }
 
@@ -92,5 +79,17 @@ export function mergeEvents(results: readonly EventsResult[]): EventsResult {
     .sort(byPosition);
   const whole = events.filter(({ revision }) => revision < next.revision);
   if (whole.length === 0) return { type: "events", events, next };
-  return { type: "events", events: whole, next: { revision: next.revision, sub: 0 } };
+  return { type: "events", events: inKeyOrder(whole), next: { revision: next.revision, sub: 0 } };
+}
+
+/** Sorts the events of each lease's end by key, as an unsharded store has them. */
+function inKeyOrder(events: readonly Event[]): readonly Event[] {
+  if (!events.some(({ sub }) => sub >= KEY_ORDER_SUB)) return events;
+  return [...Map.groupBy(events, ({ revision }) => revision).values()].flatMap((group) => {
+    if (group.some(({ sub }) => sub < KEY_ORDER_SUB)) return group;
+    return group
+      .map((event) => ({ event, key: toBound(event.key) }))
+      .sort((one, other) => (one.key < other.key ? -1 : 1))
+      .map(({ event }, at) => ({ ...event, sub: KEY_ORDER_SUB + at }));
+  });
 }

@@ -1,185 +1,172 @@
 /**
  * Leases in a sharded store. A lease is stored on shard 0, and its keys may be on any shard. Before
- * a key is attached, shard 0 widens the lease's recorded key range to cover the key's partition. So
- * a lease depends only on the shards that currently own that range.
+ * another shard attaches a key, shard 0 records that shard as a host of the lease. So a lease depends
+ * only on shard 0 and its hosts, and its end reaches exactly those.
  */
 import {
-  ALL_KEYS,
   type Command,
   type CommandResult,
-  clip,
-  encloses,
+  commonPrefix,
   fromBound,
-  hull,
-  type Interval,
-  isGuest,
-  LAST,
-  LEASE_ID_MAX,
-  type leasedPuts,
-  partitionOf,
+  hasKey,
+  type LeaseHost,
+  prefixInterval,
   toBound,
-  toRevision,
 } from "../../kv/index.ts";
-import {
-  type Deadline,
-  type LeaseRow,
-  ReplicaError,
-  tolerate,
-  unknownOutcome,
-} from "../../replica/index.ts";
+import { type Deadline, type LeaseRow, tolerate } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { BACKGROUND_MS, READ_MS } from "../tasks.ts";
-import type { Reads } from "./reads.ts";
-import { shardsOf, stateOf, type Topology } from "./topology.ts";
+import { stateOf, type Topology } from "./topology.ts";
 
-type Deleted = Extract<CommandResult, { readonly type: "deleted" }>;
+/** The longest prefix that shard 0 records for a host. */
+const PREFIX_LENGTH_MAX = 128;
+/** How long a revocation waits for a host, only to count the keys that it has deleted. */
+const COUNT_MS = 1000;
+const COUNT_BYTES = 1024 * 1024;
 
-const NO_SPAN: Interval = { start: "", end: "" };
+export interface LeasedKey {
+  readonly key: Uint8Array;
+  readonly lease: bigint;
+}
+
+/** Returns the common prefix of each lease's keys. */
+export function prefixesOf(keys: readonly LeasedKey[]): ReadonlyMap<bigint, string> {
+  const prefixes = new Map<bigint, string>();
+  for (const { key, lease } of keys) {
+    const prefix = toBound(key.subarray(0, PREFIX_LENGTH_MAX));
+    prefixes.set(lease, commonPrefix(prefix, prefixes.get(lease) ?? prefix));
+  }
+  return prefixes;
+}
 
 export class ShardedLeases {
   readonly #topology: Topology;
-  readonly #reads: Reads;
 
-  constructor(topology: Topology, reads: Reads) {
+  constructor(topology: Topology) {
     this.#topology = topology;
-    this.#reads = reads;
   }
 
-  /** Reads leases from shard 0. Ended leases whose keys still await deletion count as missing. */
-  async get(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
-    const rows = await this.#topology.home.call("getLeases", ids, this.#topology.deadline(READ_MS));
-    return rows.map((row) =>
-      row === undefined || isGuest(row) ? undefined : { ...row, span: this.#spanOf(row) },
-    );
+  get(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
+    return this.#topology.home.call("getLeases", ids, this.#topology.deadline(READ_MS));
   }
 
-  async list(from: bigint, max: number): Promise<readonly LeaseRow[]> {
-    if (from > LEASE_ID_MAX) return [];
-    const rows = await this.#topology.home.call(
-      "listLeases",
-      { from, max },
-      this.#topology.deadline(READ_MS),
-    );
-    const alive = rows.filter((row) => !isGuest(row));
-    const last = rows[max - 1];
-    if (last === undefined || alive.length === max) return alive;
-    return alive.concat(await this.list(last.id + 1n, max - alive.length));
-  }
-
-  /** Asks shard 0, which stores all leases, for a lease's remaining time in ms. */
-  async remainingMs(lease: bigint): Promise<number> {
-    const { home } = this.#topology;
-    const deadline = this.#topology.deadline(BACKGROUND_MS);
-    const remainingMs = await home.call("timeToLive", { lease, renews: false }, deadline);
-    if (remainingMs > 0) return remainingMs;
-    // Report the lease as expired only once that is committed, as a new leader could renew it.
-    await home.readBarrier(deadline);
-    const [row] = await this.get([lease]);
-    return row === undefined ? 0 : 1;
-  }
-
-  async keys(id: bigint, from: Uint8Array, max: number): Promise<readonly Uint8Array[]> {
-    const [row] = await this.get([id]);
-    const [span] = clip([this.#spanOf(row)], { start: toBound(from), end: LAST });
-    if (span === undefined) return [];
-    const deadline = this.#topology.deadline(BACKGROUND_MS);
-    return await this.#reads.atOwners(span, deadline, async (pieces) => {
-      const parts = pieces.map(async ({ shard, start, end }) => {
-        // Pass a read barrier on each shard except shard 0, where the caller has passed one.
-        if (shard.number > 0) await shard.readBarrier(deadline);
-        const keys = await shard.call("leasedKeys", { id, from: fromBound(start), max }, deadline);
-        return keys.filter((key) => toBound(key) < end);
+  /**
+   * Lists a lease's keys in order, as `ReplicaPort.leasedKeys`.
+   * @param skips tells by their common prefix whether a host's keys may be left out
+   */
+  async keys(
+    { id, skips }: { readonly id: bigint; readonly skips?: (prefix: Uint8Array) => boolean },
+    from: Uint8Array,
+    max: number,
+  ): Promise<readonly Uint8Array[]> {
+    const topology = this.#topology;
+    const deadline = topology.deadline(BACKGROUND_MS);
+    for (;;) {
+      const { layout } = topology;
+      const [row] = await this.get([id]);
+      const hosts = (row?.hosts ?? []).filter(({ prefix }) => !skips?.(fromBound(prefix)));
+      const reads = [topology.home, ...this.#shardsOf(hosts)].map(async (shard) => {
+        // The caller has passed a read barrier on shard 0.
+        if (shard.number > 0) await shard.sync(deadline);
+        return await ownedKeys(shard, { id, from, max }, deadline);
       });
-      return (await Promise.all(parts)).flat().slice(0, max);
-    });
-  }
-
-  /** Before keys are attached to leases, widens each lease's key range on shard 0 to cover them. */
-  async prepare(puts: ReturnType<typeof leasedPuts>, deadline: Deadline): Promise<void> {
-    const { home, map } = this.#topology;
-    const wanted = new Map<bigint, Interval>();
-    for (const { key, lease } of puts) {
-      const partition = partitionOf(map.prefixes, toBound(key));
-      wanted.set(lease, hull(partition, wanted.get(lease) ?? partition));
+      const keys = (await Promise.all(reads)).flat();
+      if (topology.layout === layout) return keys.sort().slice(0, max).map(fromBound);
     }
-    const rows = await this.get([...wanted.keys()]);
-    const steps = Array.from(wanted, async ([lease, span], at) => {
-      if (rows[at] === undefined || encloses(this.#spanOf(rows[at]), span)) return;
-      const result = await home.step({ type: "widenLease", lease, span }, deadline).catch(tolerate);
-      if (result === null) throw home.unavailable("it couldn't attach the lease");
-    });
-    await Promise.all(steps);
   }
 
-  /** Ends the lease on shard 0, and then waits until the other shards have deleted its keys. */
+  /**
+   * Makes a shard a host of the leases that these keys will be attached to, if it isn't yet.
+   * @returns a revision from which the shard has all of those leases that exist
+   */
+  async attach(shard: ShardClient, keys: readonly LeasedKey[], deadline: Deadline): Promise<number> {
+    const { home } = this.#topology;
+    if (shard.isDown) throw shard.unavailable();
+    const wanted = Array.from(prefixesOf(keys), ([lease, prefix]) => ({ lease, prefix }));
+    const rows = await this.get(wanted.map(({ lease }) => lease));
+    let revision = 0;
+    const leases = wanted.filter(({ prefix }, at) => {
+      const host = rows[at]?.hosts?.find((one) => one.shard === shard.number);
+      revision = Math.max(revision, host?.revision ?? 0);
+      // A shard that was rebuilt or replaced since then may not know the lease.
+      const isKnown = host !== undefined && host.revision > stateOf(home).regroupedAt;
+      return !(isKnown && prefix.startsWith(host.prefix));
+    });
+    while (leases.length > 0) {
+      const step = { type: "attach", shard: shard.number, leases } as const;
+      const result = await home.step(step, deadline).catch(tolerate);
+      if (result?.type === "settings") return result.revision;
+      if (result === null || deadline.hasPassed) throw home.unavailable("it couldn't attach the lease");
+      await this.#topology.changed.wait();
+    }
+    return revision;
+  }
+
+  /** Ends a lease. A host that is down deletes its keys when it's back, at the same revision. */
   async revoke(
     command: Extract<Command, { readonly type: "revokeLease" }>,
     deadline: Deadline,
   ): Promise<CommandResult> {
-    const { lease } = command;
-    const [row] = await this.get([lease]);
-    const span = this.#spanOf(row);
-    const down = this.#topology
-      .membersOf(this.#topology.holders(span))
-      .find(({ isDown }) => isDown);
-    if (down !== undefined) throw down.unavailable();
-    const result = await this.#topology.home.call("propose", { command, writer: null }, deadline);
-    if (result.type !== "deleted") return result;
-    const deletions = [result];
-    try {
-      while (
-        await this.#reads.atOwners(span, deadline, (pieces) =>
-          this.#endGuests(shardsOf(pieces), { lease, deletions }, deadline),
-        )
-      ) {
-        if (deadline.hasPassed) throw new ReplicaError("DEADLINE_EXCEEDED", "a move holds them");
-        await this.#topology.changed.wait();
+    const topology = this.#topology;
+    for (;;) {
+      const [row] = await this.get([command.lease]);
+      const result = await topology.home.call("propose", { command, writer: null }, deadline);
+      if (result.type === "deleted") {
+        const patience = topology.deadline(Math.min(COUNT_MS, deadline.leftMs));
+        const counts = this.#shardsOf(row?.hosts ?? []).map((shard) =>
+          countEvents(shard, result, patience).catch(tolerate),
+        );
+        const count = (await Promise.all(counts)).reduce<number>((sum, one) => sum + (one ?? 0), 0);
+        return { ...result, count: result.count + count };
       }
-    } catch (error) {
-      if (!(error instanceof ReplicaError)) throw error;
-      const why = `the lease has ended, but some keys will be deleted later: ${error.message}`;
-      throw unknownOutcome(why, Promise.resolve(result));
+      if (result.type !== "failed" || result.code !== "WRONG_SHARD") return result;
+      await topology.awaitOwner("", deadline);
     }
-    const revisions = deletions.filter(({ count }) => count > 0).map(({ revision }) => revision);
-    const count = deletions.reduce((sum, one) => sum + one.count, 0);
-    return count === 0
-      ? result
-      : { ...result, count, revision: toRevision(Math.max(...revisions)) };
   }
 
-  /** Before a lease ID is reused, deletes what its previous lease left on running shards. */
-  async clear(lease: bigint, deadlineMs: number): Promise<void> {
-    const deadline = this.#topology.deadline(deadlineMs / 4);
-    const shards = this.#topology.shards.filter(({ leader }) => leader !== null);
-    await this.#endGuests(shards, { lease, deletions: [] }, deadline).catch(tolerate);
+  /** Returns the hosts that may still own keys of their lease. */
+  #shardsOf(hosts: readonly LeaseHost[]): readonly ShardClient[] {
+    const topology = this.#topology;
+    return hosts.flatMap(({ shard, prefix }) =>
+      topology.membersOf(topology.holders(prefixInterval(prefix)) & (1 << shard)),
+    );
   }
+}
 
-  /** Deletes an ended lease's keys on the given shards. @returns whether any keys remain */
-  async #endGuests(
-    shards: readonly ShardClient[],
-    { lease, deletions }: { readonly lease: bigint; readonly deletions: Deleted[] },
-    deadline: Deadline,
-  ): Promise<boolean> {
-    const left = shards.map(async (shard) => {
-      await shard.readBarrier(deadline);
-      const [guest] = await shard.call("getLeases", [lease], deadline);
-      // Read the lease's row before checking expiry, so a new lease with its ID isn't ended.
-      if (guest === undefined || !isGuest(guest) || (await this.remainingMs(lease)) > 0)
-        return false;
-      const result = await shard.step(
-        { type: "endGuest", lease, grantedAt: guest.grantedAt },
-        deadline,
-      );
-      if (result.type === "deleted") deletions.push(result);
-      const [after] = await shard.call("getLeases", [lease], deadline);
-      return after !== undefined;
-    });
-    return (await Promise.all(left)).includes(true);
+/** Lists a lease's keys on one shard, without the copies and leftovers of moves. */
+async function ownedKeys(
+  shard: ShardClient,
+  { id, from, max }: { readonly id: bigint; readonly from: Uint8Array; readonly max: number },
+  deadline: Deadline,
+): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (let next: string | undefined = toBound(from); next !== undefined && found.length < max; ) {
+    const request = { id, from: fromBound(next), max };
+    const keys: readonly string[] = (await shard.call("leasedKeys", request, deadline)).map(toBound);
+    const { owned } = stateOf(shard);
+    const isOwned = (key: string): boolean => owned.some((one) => hasKey(one, key));
+    found.push(...keys.filter(isOwned));
+    const last = keys[max - 1];
+    if (last === undefined) break;
+    next = isOwned(last) ? `${last}\0` : owned.find(({ start }) => start > last)?.start;
   }
+  return found;
+}
 
-  #spanOf(row: LeaseRow | undefined): Interval {
-    if (row === undefined) return NO_SPAN;
-    const { isSharded, home } = this.#topology;
-    return isSharded && row.grantedAt > stateOf(home).shardedAt ? (row.span ?? NO_SPAN) : ALL_KEYS;
+/** Counts a shard's events at the revision of a result. */
+async function countEvents(
+  shard: ShardClient,
+  { revision }: CommandResult,
+  deadline: Deadline,
+): Promise<number> {
+  await shard.sync(deadline);
+  let count = 0;
+  for (let from = { revision, sub: 0 }; from.revision === revision; ) {
+    const request = { from, bytesMax: COUNT_BYTES, closed: revision };
+    const result = await shard.call("events", request, deadline);
+    if (result.type === "compacted") break;
+    count += result.events.filter((event) => event.revision === revision).length;
+    from = result.next;
   }
+  return count;
 }

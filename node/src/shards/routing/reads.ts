@@ -1,4 +1,5 @@
 /** Reads keys from whichever shards own them. A read that overlaps with a move is retried. */
+import { tolerate } from "../../replica/index.ts";
 import {
   clip,
   fromBound,
@@ -18,13 +19,18 @@ import type {
   ReadFailure,
   ScanRequest,
   ScanResult,
+  StaleLimit,
+  StateAge,
 } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { BACKGROUND_MS, READ_MS } from "../tasks.ts";
-import { highestRevision, type Piece, type Topology } from "./topology.ts";
+import { type Piece, shardsOf, type Topology } from "./topology.ts";
 
 type Failed = Extract<GetResult, { readonly type: "failed" }>;
 type Page = Extract<ScanResult, { readonly type: "page" }>;
+
+/** How long a stale read waits for a shard to catch up with what this node has seen. */
+const CATCH_UP_MS = 250;
 
 export interface PastKey {
   readonly key: Uint8Array;
@@ -39,64 +45,89 @@ export class Reads {
   }
 
   /**
-   * Runs `read` on the shards that own an interval, and retries if ownership changed meanwhile.
+   * Runs `read` on the shards that own some intervals, and retries if ownership changed meanwhile.
    * @param read must call each of them, because a shard reports a handover only in a response
    */
   async atOwners<T>(
-    interval: Interval,
+    intervals: readonly Interval[],
     deadline: Deadline,
     read: (pieces: readonly Piece[]) => Promise<T>,
   ): Promise<T> {
     const topology = this.#topology;
     for (;;) {
       const { layout } = topology;
-      const pieces = topology.route(interval);
+      const pieces = topology.routeAll(intervals);
       if (typeof pieces === "string") {
         await topology.awaitOwner(pieces, deadline);
         continue;
       }
       const result = await read(pieces);
-      if (topology.layout === layout || isSameRoute(pieces, topology.route(interval)))
+      if (topology.layout === layout || isSameRoute(pieces, topology.routeAll(intervals)))
         return result;
     }
   }
 
   /**
-   * Returns a revision for a consistent read across these shards. It includes all their
-   * acknowledged writes, and none of them will write at or below it any more.
+   * Returns a revision for a linearizable read of some intervals. It includes every acknowledged
+   * write of the store, and all their owners have closed it.
    */
-  async snapshot(shards: readonly ShardClient[], deadline: Deadline): Promise<number> {
-    await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
-    const revision = highestRevision(shards);
-    await Promise.all(shards.map((shard) => shard.advanceTo(revision)));
-    return revision;
+  snapshotOf(intervals: readonly Interval[], deadline: Deadline): Promise<number> {
+    return this.#atShards(intervals, deadline, async (shards) => {
+      await Promise.all(shards.map((shard) => shard.sync(deadline)));
+      return lowestRevision(shards);
+    });
   }
 
   /**
-   * Whether some shard has reached a revision that a client has named.
-   * @throws ReplicaError SHARD_UNAVAILABLE if only a shard that is down may have
+   * Returns a revision for a stale read, and its age. If it can, it includes all that this node has
+   * seen, as a member of an unsharded store does. But it needs neither a leader nor shard 0.
+   */
+  staleSnapshotOf(
+    intervals: readonly Interval[],
+    stale: StaleLimit,
+    deadline: Deadline,
+  ): Promise<{ readonly revision: number; readonly age: StateAge }> {
+    const topology = this.#topology;
+    return this.#atShards(intervals, deadline, async (shards) => {
+      const seen = topology.revision;
+      const late = shards.filter((one) => one.position.revision < seen && !one.isDown);
+      if (late.length > 0 && !topology.home.isDown) {
+        const patience = topology.deadline(Math.min(CATCH_UP_MS, deadline.leftMs / 2));
+        await Promise.all(late.map((shard) => shard.sync(patience).catch(tolerate)));
+      }
+      const ages = await Promise.all(shards.map((one) => one.call("boundAge", stale, deadline)));
+      const known = ages.filter((age) => age !== null);
+      const age = known.length < ages.length ? "unknown" : Math.max(...known);
+      return { revision: lowestRevision(shards), age };
+    });
+  }
+
+  /** Like `atOwners`, for the shards themselves. Without intervals, that is shard 0. */
+  #atShards<T>(
+    intervals: readonly Interval[],
+    deadline: Deadline,
+    read: (shards: readonly ShardClient[]) => Promise<T>,
+  ): Promise<T> {
+    return this.atOwners(intervals, deadline, (pieces) =>
+      read(pieces.length === 0 ? [this.#topology.home] : shardsOf(pieces)),
+    );
+  }
+
+  /**
+   * Whether the store has reached a revision that a client has named.
+   * @throws ReplicaError SHARD_UNAVAILABLE if only shard 0 can tell, and it's down
    */
   async exists(revision: number): Promise<boolean> {
     const topology = this.#topology;
-    if (revision <= topology.revision) return true;
-    const deadline = topology.deadline(BACKGROUND_MS);
-    const found = Promise.withResolvers<null>();
-    const asked = topology.shards;
-    const barriers = asked.map(async (shard) => {
-      await shard.readBarrier(deadline);
-      if (revision <= topology.revision) found.resolve(null);
-    });
-    await Promise.race([found.promise, Promise.allSettled(barriers)]);
-    if (revision > topology.revision) await Promise.all(barriers);
-    // If shards were added while the revision was being checked, repeat the check with them.
-    if (topology.shards.some((shard) => !asked.includes(shard))) return await this.exists(revision);
+    if (revision > topology.revision)
+      await topology.home.readBarrier(topology.deadline(BACKGROUND_MS));
     return revision <= topology.revision;
   }
 
   getAt(read: PastKey, window: HistoryWindow): Promise<GetResult> {
     return this.#inPast(keyInterval(toBound(read.key)), read.revision, async (pieces, deadline) => {
       const { shard } = first(pieces);
-      await shard.advanceTo(read.revision);
+      await shard.reach(read.revision);
       return first(await shard.call("getAt", { reads: [read], window }, deadline));
     });
   }
@@ -105,7 +136,8 @@ export class Reads {
   async getSome(wanted: readonly PastKey[]): Promise<ReadonlyMap<PastKey, GetResult>> {
     const shards = wanted.map(({ key, revision }) => {
       const pieces = this.#topology.route(keyInterval(toBound(key)), revision);
-      return typeof pieces === "string" ? undefined : first(pieces).shard;
+      const shard = typeof pieces === "string" ? undefined : first(pieces).shard;
+      return shard !== undefined && shard.position.revision >= revision ? shard : undefined;
     });
     const reads = wanted.filter((_, at) => shards[at] === shards[0]);
     const deadline = this.#topology.deadline(READ_MS);
@@ -121,14 +153,16 @@ export class Reads {
   scanAt(request: ScanRequest, revision: Revision): Promise<ScanResult> {
     return this.#inPast(toInterval(request), revision, async (pieces, deadline) => {
       let page: Page = { type: "page", rows: [], groups: [], revision, more: false, count: 0 };
+      for (const { shard } of pieces) shard.hurry(revision);
       for (const piece of pieces) {
         const rest = continuation(request, page, piece);
         if (rest === null) continue;
-        await piece.shard.advanceTo(revision);
+        await piece.shard.reach(revision);
         const part = await piece.shard.call("scan", rest, deadline);
         if (part.type === "failed") return part;
         page = {
           ...part,
+          revision,
           rows: page.rows.concat(part.rows),
           groups: page.groups.concat(part.groups),
           more: page.more || part.more,
@@ -139,7 +173,7 @@ export class Reads {
     });
   }
 
-  /** Reads at a past revision. Retries a failed read if key ownership has changed meanwhile. */
+  /** Reads at a past revision. Retries the read if key ownership has changed meanwhile. */
   async #inPast<T extends GetResult | ScanResult>(
     interval: Interval,
     revision: number,
@@ -153,7 +187,9 @@ export class Reads {
       const pieces = topology.route(interval, revision);
       if (typeof pieces !== "string") {
         const result = await read(pieces, deadline);
-        if (result.type !== "failed" || topology.layout === layout) return result;
+        if (topology.layout === layout) return result;
+        const isSame = isSameRoute(pieces, topology.route(interval, revision));
+        if (isSame && result.type !== "failed") return result;
       } else if (topology.isForgotten(pieces, revision)) return this.failure("REVISION_COMPACTED");
       else await topology.awaitHistory(pieces, revision, deadline);
     }
@@ -181,6 +217,10 @@ function continuation(request: ScanRequest, page: Page, piece: Piece): ScanReque
   const limit = more || bytesMax === 0 ? 0 : request.limit - rows.length - groups.length;
   const start = fromBound(rest.start);
   return { ...request, start, end: fromBound(piece.end), revision, limit, bytesMax, countMax };
+}
+
+function lowestRevision(shards: readonly ShardClient[]): number {
+  return Math.min(...shards.map(({ position }) => position.revision));
 }
 
 function isSameRoute(before: readonly Piece[], now: readonly Piece[] | string): boolean {

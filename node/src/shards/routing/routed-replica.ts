@@ -7,23 +7,20 @@ import {
   acceptsWrites,
   type Command,
   type CommandResult,
-  findCrossing,
   fromBound,
   hasKeys,
-  hull,
   type IdempotencyRecord,
   type Interval,
+  intervalsOf,
+  isRetryableCommand,
   isSameKey,
   type KeySpan,
   keyInterval,
   LAST,
+  LEASE_ID_MAX,
   leasedPuts,
   owns,
-  type Partition,
-  partitionOf,
-  prefixInterval,
   type Revision,
-  type ShardMap,
   toBound,
   toInterval,
   toRevision,
@@ -39,7 +36,6 @@ import {
   type HistoryWindow,
   type LeaseQuery,
   type LeaseRow,
-  ReplicaError,
   type ReplicaPort,
   type ReplicaSummary,
   type ScanRequest,
@@ -47,144 +43,95 @@ import {
   type StateAge,
   tolerate,
 } from "../../replica/index.ts";
-import type { ShardsOptions } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { READ_MS } from "../tasks.ts";
-import type { DryRun } from "./dry-run.ts";
-import type { ShardedLeases } from "./leases.ts";
-import { first, type Reads } from "./reads.ts";
-import { SplitWrite } from "./split-write.ts";
-import { highestRevision, shardsOf, stateOf, type Topology } from "./topology.ts";
+import { first } from "./reads.ts";
+import { type Outcome, type Router, SpanningWrite } from "./spanning-write.ts";
+import { shardsOf, stateOf, type Topology } from "./topology.ts";
 
-export interface Router {
-  readonly options: ShardsOptions;
-  readonly topology: Topology;
-  readonly reads: Reads;
-  readonly leases: ShardedLeases;
-  readonly dryRun: DryRun;
-}
+/** How long a compaction waits for a shard other than shard 0. */
+const COMPACT_MS = 2000;
 
 export interface RoutedRequest {
   /** The request's key ranges. Empty for lease or store-wide requests, which go to shard 0. */
   readonly ranges: readonly KeySpan[];
-  /** The request's kind. Only "read" and "splitWrite" may cover keys in several partitions. */
-  readonly access: "read" | "atomicRead" | "write" | "splitWrite";
+  readonly access: "read" | "write";
   /** The client whose limit on disk usage this request's writes count against. */
   readonly writer: ClientIdentity | null;
-  /** The client that sent the request, for the sharding dry run. */
-  readonly client?: Pick<ClientIdentity, "subject" | "issuer"> | null;
-}
-
-/** Returns a partition's name for use in messages. */
-export function describePartition({ start, isDefault }: Partition): string {
-  if (isDefault) return "the keys outside the declared prefixes";
-  return JSON.stringify(new TextDecoder().decode(fromBound(start.slice(0, 200))));
 }
 
 export class RoutedReplica implements ReplicaPort {
   readonly #router: Router;
   readonly #topology: Topology;
   readonly #request: RoutedRequest;
+  /** The request's ranges that can have keys. Without any, shard 0 serves it. */
   readonly #intervals: readonly Interval[];
-  /** The key interval that decides which shards serve the request. Null means shard 0. */
-  #scope: Interval | null = null;
-  /** The shard map that was used to decide which shards serve this request. */
-  #map: ShardMap | null = null;
-  /** The lowest revision that this request may read at, as set by its read barriers. */
+  /** The lowest revision that this request may read at, as set by its barriers and writes. */
   #floor = 0;
-  /** Whether the request's reads all use one revision, which each of its shards has reached. */
-  #isPinned = false;
-  /** The shard that applied this request's most recent write. */
+  /** The shard that has the idempotency record of this request's most recent write. */
   #applier: ShardClient;
 
-  /** Binds a request to its shards. @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
+  /** Binds a request to its shards. @throws ReplicaError NOT_BOOTSTRAPPED */
   constructor(router: Router, request: RoutedRequest) {
     this.#router = router;
     this.#topology = router.topology;
     this.#request = request;
-    this.#intervals = request.ranges.map(toInterval);
+    this.#intervals = request.ranges.map(toInterval).filter(hasKeys);
     this.#applier = router.topology.home;
-    this.#checkScope();
   }
 
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    const { access, writer } = this.#request;
     // Throw if a read-only request proposes a write, which would bypass authorization and audit.
-    if (access !== "write" && access !== "splitWrite") {
-      throw new Error(`a read proposed a ${command.type}`);
-    }
+    if (this.#request.access !== "write") throw new Error(`a read proposed a ${command.type}`);
     const topology = this.#topology;
     const deadline = topology.deadline(deadlineMs);
     if (command.type === "compact") return await this.#compact(command.revision, deadline);
     if (command.type === "revokeLease") return await this.#router.leases.revoke(command, deadline);
-    const call = { command: anchored(command, this.#scope?.start ?? LAST), writer };
-    const puts = leasedPuts(command);
-    if (puts.length > 0) await this.#router.leases.prepare(puts, deadline);
-    if (access === "splitWrite") return await this.#split(command, deadline);
-    for (;;) {
-      const shard = this.#writableOwner();
-      if (shard !== null) {
-        const { position, report } = shard;
-        this.#applier = shard;
-        const result = await shard.call("propose", call, deadline);
-        if (result.type !== "failed" || !this.#isRetried(result.code, report)) return result;
-        if (shard.position.stateIndex !== position.stateIndex && !deadline.hasPassed) continue;
-      }
-      await topology.awaitOwner(this.#scope?.start ?? "", deadline);
-    }
+    // A response may need keys that the command doesn't name, so don't write if it can't be built.
+    if (this.#intervals.length > 1) this.#checkOwners();
+    const anchoredCommand = anchored(command, this.#intervals[0]?.start ?? LAST);
+    const { result, shard } = await this.#write(anchoredCommand, deadline);
+    this.#applier = shard;
+    this.#floor = Math.max(this.#floor, result.revision);
+    return result;
   }
 
   readBarrier(deadlineMs: number): Promise<unknown> {
     return this.catchUp({ revision: null, stale: null }, deadlineMs);
   }
 
-  async catchUp(
-    { revision, stale, coversDirectory }: Consistency,
-    deadlineMs: number,
-  ): Promise<StateAge | null> {
+  async catchUp({ stale }: Consistency, deadlineMs: number): Promise<StateAge | null> {
     const { reads } = this.#router;
     const deadline = this.#topology.deadline(deadlineMs);
-    let floor = 0;
-    const catchUp = async (shards: readonly ShardClient[]): Promise<StateAge | null> => {
-      // Reset the read revision on each retry: the keys may have moved to a shard that's behind.
-      floor = 0;
-      if (stale !== null && shards.length === 1) {
-        return (await first(shards).call("boundAge", stale, deadline)) ?? "unknown";
-      }
-      if (revision === null) floor = await reads.snapshot(shards, deadline);
-      else {
-        // The read names its revision. Run read barriers only to learn if that was compacted.
-        await Promise.all(shards.map((one) => one.readBarrier(deadline)));
-        floor = Math.min(...shards.map(({ position }) => position.revision));
-      }
-      return stale === null ? null : 0;
-    };
-    const key = coversDirectory && revision === null ? this.#scope?.start : undefined;
-    const age = await this.#atOwners(deadline, (shards) => {
-      if (key === undefined) return catchUp(shards);
-      const directory = prefixInterval(key.endsWith("/") ? key : `${key}/`);
-      return reads.atOwners(directory, deadline, (pieces) =>
-        catchUp([...new Set([...shards, ...shardsOf(pieces)])]),
-      );
-    });
-    this.#floor = Math.max(this.#floor, floor);
-    if (key !== undefined && this.#floor > 0) this.#isPinned = true;
-    this.#checkScope();
+    const { revision, age } =
+      stale === null
+        ? { revision: await reads.snapshotOf(this.#intervals, deadline), age: null }
+        : await reads.staleSnapshotOf(this.#intervals, stale, deadline);
+    this.#floor = Math.max(this.#floor, revision);
     return age;
   }
 
   get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
     const deadline = this.#topology.deadline(deadlineMs);
-    const interval = first(this.#intervals);
-    return this.#router.reads.atOwners(interval, deadline, (pieces) =>
+    return this.#router.reads.atOwners([first(this.#intervals)], deadline, (pieces) =>
       first(pieces).shard.call("get", key, deadline),
     );
   }
 
+  /** Reads keys from the start of the list, up to the first one that is on another shard. */
   getMany(keys: readonly Uint8Array[]): Promise<CurrentRecords> {
     const deadline = this.#topology.deadline(READ_MS);
-    if (this.#request.access === "splitWrite") return this.#getLeading(keys, deadline);
-    return this.#atOwners(deadline, (shards) => first(shards).call("getMany", keys, deadline));
+    const intervalOf = (key: Uint8Array): Interval => keyInterval(toBound(key));
+    return this.#router.reads.atOwners([intervalOf(first(keys))], deadline, async (pieces) => {
+      const { shard } = first(pieces);
+      await shard.reach(this.#floor);
+      const end = keys.findIndex((key, at) => at > 0 && !owns(stateOf(shard), intervalOf(key)));
+      const own = end < 0 ? keys : keys.slice(0, end);
+      const { layout } = this.#topology;
+      const read = await closedRead(shard, () => shard.call("getMany", own, deadline));
+      // If a range has moved meanwhile, only the first key's owner is checked again.
+      return this.#topology.layout === layout ? read : { ...read, records: read.records.slice(0, 1) };
+    });
   }
 
   async getAt(
@@ -192,8 +139,8 @@ export class RoutedReplica implements ReplicaPort {
     revision: Revision | null,
     window: HistoryWindow,
   ): Promise<GetResult> {
-    // A read of the empty key only validates a revision, so send it to the request's own shard.
-    const start = this.#scope?.start ?? "";
+    // A read of the empty key only validates a revision, so send it to one of the request's shards.
+    const start = this.#intervals[0]?.start || (this.#intervals.length > 0 ? "\0" : "");
     if (key.length === 0 && start !== "") {
       const result = await this.getAt(fromBound(start), revision, window);
       return result.type === "found" ? { type: "absent", revision: result.revision } : result;
@@ -220,17 +167,17 @@ export class RoutedReplica implements ReplicaPort {
     return Promise.reject(new Error("in a sharded store, events are read from a feed"));
   }
 
-  /** Returns the store's summary, at a revision that all shards of the requested keys reached. */
+  /** Returns the store's latest known revision, and how far the request's shards are compacted. */
   async summary(): Promise<ReplicaSummary> {
     const topology = this.#topology;
-    const shards = topology.membersOf(this.#scope === null ? 1 : topology.holders(this.#scope));
-    const isHome = this.#scope === null;
+    const isHome = this.#intervals.length === 0;
     const leases = isHome
       ? await topology.home.call("countLeases", null, topology.deadline(READ_MS))
       : 0;
-    const lowest = Math.min(...shards.map(({ position }) => position.revision));
+    const set = this.#intervals.reduce((all, one) => all | topology.holders(one), Number(isHome));
+    const shards = topology.membersOf(set);
     return {
-      revision: toRevision(Math.max(this.#floor, lowest)),
+      revision: toRevision(topology.revision),
       compactRevision: toRevision(Math.max(...shards.map((one) => one.position.compactRevision))),
       leases,
       importSteps: this.#router.options.driver().status().state.settings.import?.sequence ?? 0,
@@ -242,11 +189,13 @@ export class RoutedReplica implements ReplicaPort {
   }
 
   listLeases(from: bigint, max: number): Promise<readonly LeaseRow[]> {
-    return this.#router.leases.list(from, max);
+    if (from > LEASE_ID_MAX) return Promise.resolve([]);
+    const topology = this.#topology;
+    return topology.home.call("listLeases", { from, max }, topology.deadline(READ_MS));
   }
 
   leasedKeys(id: bigint, from: Uint8Array, max: number): Promise<readonly Uint8Array[]> {
-    return this.#router.leases.keys(id, from, max);
+    return this.#router.leases.keys({ id }, from, max);
   }
 
   timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {
@@ -263,35 +212,54 @@ export class RoutedReplica implements ReplicaPort {
     return (await reading.catch(tolerate)) ?? undefined;
   }
 
-  /** Checks that the request doesn't span partitions illegally. Reruns if the shard map changes. */
-  #checkScope(): void {
-    const { map, isSharded } = this.#topology;
-    const [head] = this.#intervals;
-    if (map === this.#map || head === undefined) return;
-    const { access, ranges, client } = this.#request;
-    const isKey = ranges.length === 1 && ranges[0]?.end === null;
-    const intervals = isKey ? this.#intervals : this.#intervals.filter(hasKeys);
-    const isAtomic = !isKey && access !== "read" && access !== "splitWrite";
-    const crossing = isAtomic ? findCrossing(map.prefixes, intervals) : null;
-    if (crossing !== null) {
-      const names = crossing.map(describePartition).join(" and ");
-      const detail = `the request must be atomic, but touches several partitions: ${names}`;
-      if (isSharded) throw new ReplicaError("CROSS_PARTITION", detail);
-      if (client != null) this.#router.dryRun.note(map.prefixes, client, names);
-    }
-    const [one = keyInterval(head.start)] = intervals;
-    // Keys outside all partitioned prefixes share a shard, so route by the request's first range.
-    const isScattered = isSharded && isAtomic && partitionOf(map.prefixes, one.start).isDefault;
-    this.#scope = isKey || isScattered ? one : intervals.reduce(hull, one);
-    this.#map = map;
+  /** Checks that no owner of the request's keys is down. @throws ReplicaError SHARD_UNAVAILABLE */
+  #checkOwners(): void {
+    const topology = this.#topology;
+    if (!topology.shards.some(({ isDown }) => isDown)) return;
+    const pieces = topology.routeAll(this.#intervals);
+    for (const shard of typeof pieces === "string" ? [] : shardsOf(pieces))
+      if (shard.isDown) throw shard.unavailable();
   }
 
-  #atOwners<T>(
-    deadline: Deadline,
-    read: (shards: readonly ShardClient[]) => Promise<T>,
-  ): Promise<T> {
-    if (this.#scope === null) return read([this.#topology.home]);
-    return this.#router.reads.atOwners(this.#scope, deadline, (pieces) => read(shardsOf(pieces)));
+  /** Sends a write to the shards that own its keys, and follows them if they move. */
+  async #write(command: Command, deadline: Deadline): Promise<NonNullable<Outcome>> {
+    const topology = this.#topology;
+    const named = intervalsOf(command).filter(hasKeys);
+    const intervals = named.length > 0 ? named : this.#intervals.slice(0, 1);
+    let spanning: SpanningWrite | null = null;
+    for (;;) {
+      const pieces = topology.routeAll(intervals);
+      const blocked =
+        typeof pieces === "string"
+          ? pieces
+          : pieces.find((one) => !acceptsWrites(stateOf(one.shard), one))?.start;
+      if (typeof pieces === "string" || blocked !== undefined) {
+        await topology.awaitOwner(blocked ?? "", deadline);
+        continue;
+      }
+      const shard = pieces[0]?.shard ?? topology.home;
+      if (pieces.some((one) => one.shard !== shard)) {
+        spanning ??= this.#toSpanning(command, deadline);
+        const outcome = await spanning.attempt((one) => this.#write(marked(command, one), deadline));
+        if (outcome !== null) return outcome;
+        await spanning.backOff();
+        continue;
+      }
+      const { position, report } = shard;
+      const puts = shard.number === 0 ? [] : leasedPuts(command);
+      if (puts.length > 0) await this.#router.leases.attach(shard, puts, deadline);
+      const result = await shard.call("propose", { command, writer: this.#request.writer }, deadline);
+      if (result.type !== "failed" || !this.#isRetried(result.code, report)) return { result, shard };
+      if (shard.position.stateIndex === position.stateIndex || deadline.hasPassed)
+        await topology.awaitOwner(pieces[0]?.start ?? "", deadline);
+    }
+  }
+
+  #toSpanning(whole: Command, deadline: Deadline): SpanningWrite {
+    const [command, mark] = whole.type === "idempotent" ? [whole.command, whole.mark] : [whole];
+    if (command.type !== "batch" && command.type !== "deleteRange" && command.type !== "transaction")
+      throw new Error(`a ${command.type} can't span shards`);
+    return new SpanningWrite(this.#router, { command, mark, writer: this.#request.writer, deadline });
   }
 
   /** Reads current data. If it spans several shards, all are read at one common revision. */
@@ -299,49 +267,24 @@ export class RoutedReplica implements ReplicaPort {
     fromOne: (shard: ShardClient, deadline: Deadline) => Promise<T>,
     atRevision: (revision: Revision) => Promise<T>,
   ): Promise<T> {
-    const deadline = this.#topology.deadline(READ_MS);
-    for (let floor = this.#floor; ; floor = this.#topology.revision) {
-      const read = await this.#atOwners<T | number>(deadline, async (shards) =>
-        shards.length === 1 && !this.#isPinned
-          ? await fromOne(first(shards), deadline)
-          : floor || highestRevision(shards),
+    const topology = this.#topology;
+    const deadline = topology.deadline(READ_MS);
+    // Without keys, any shard would do, and shard 0 has the store's revision.
+    if (this.#intervals.length === 0) return await fromOne(topology.home, deadline);
+    for (let floor = this.#floor; ; floor = topology.revision) {
+      const readOne = async (shard: ShardClient): Promise<T> => {
+        await shard.reach(floor);
+        return await closedRead(shard, () => fromOne(shard, deadline));
+      };
+      const read = await this.#router.reads.atOwners<T | null>(
+        this.#intervals,
+        deadline,
+        async (pieces) => (shardsOf(pieces).length === 1 ? await readOne(first(pieces).shard) : null),
       );
-      const result = typeof read === "number" ? await atRevision(toRevision(read)) : read;
+      const result = read ?? (await atRevision(toRevision(floor || topology.revision)));
       // Retry if the revision chosen for reading all shards was compacted in the meantime.
-      if (result.type !== "failed" || floor === this.#topology.revision) return result;
+      if (result.type !== "failed" || floor === topology.revision) return result;
     }
-  }
-
-  #split(whole: Command, deadline: Deadline): Promise<CommandResult> {
-    if (whole.type !== "batch" && whole.type !== "deleteRange") {
-      throw new Error(`a ${whole.type} can't be split`);
-    }
-    const { writer } = this.#request;
-    const propose = async (shard: ShardClient, command: Command): Promise<CommandResult | null> => {
-      const { report } = shard;
-      const result = await shard.call("propose", { command, writer }, deadline);
-      return result.type === "failed" && this.#isRetried(result.code, report) ? null : result;
-    };
-    return new SplitWrite(whole, { topology: this.#topology, deadline, propose }).run();
-  }
-
-  /** Reads keys from the start of the list, stopping at the first one on a different shard. */
-  #getLeading(keys: readonly Uint8Array[], deadline: Deadline): Promise<CurrentRecords> {
-    const intervalOf = (key: Uint8Array): Interval => keyInterval(toBound(key));
-    return this.#router.reads.atOwners(intervalOf(first(keys)), deadline, (pieces) => {
-      const { shard } = first(pieces);
-      const end = keys.findIndex((key) => !owns(stateOf(shard), intervalOf(key)));
-      return shard.call("getMany", end < 0 ? keys : keys.slice(0, end), deadline);
-    });
-  }
-
-  #writableOwner(): ShardClient | null {
-    this.#checkScope();
-    if (this.#scope === null) return this.#topology.home;
-    const pieces = this.#topology.route(this.#scope);
-    if (typeof pieces === "string") return null;
-    const { shard } = first(pieces);
-    return acceptsWrites(stateOf(shard), this.#scope) ? shard : null;
   }
 
   /** Whether a write's error is retryable: a wrong shard, or an encryption key now replaced. */
@@ -358,15 +301,12 @@ export class RoutedReplica implements ReplicaPort {
       const failure = reads.failure("REVISION_IN_FUTURE");
       return { ...failure, current: toRevision(0) };
     }
-    const compact = async (shard: ShardClient): Promise<CommandResult> => {
-      await shard.advanceTo(revision);
-      return await shard.call(
-        "propose",
-        { command: { type: "compact", revision }, writer: null },
-        deadline,
-      );
-    };
-    const attempts = this.#topology.shards.map(compact);
+    const call = { command: { type: "compact", revision }, writer: null } as const;
+    // Don't let a shard that hangs use up the deadline.
+    const patience = this.#topology.deadline(Math.min(deadline.leftMs / 2, COMPACT_MS));
+    const attempts = this.#topology.shards.map((shard) =>
+      shard.call("propose", call, shard.number === 0 ? deadline : patience),
+    );
     const results = await Promise.all(attempts.map((attempt) => attempt.catch(tolerate)));
     const compacted = results.find((result) => result?.type === "compacted");
     return compacted ?? results.find((result) => result !== null) ?? (await first(attempts));
@@ -376,4 +316,19 @@ export class RoutedReplica implements ReplicaPort {
 /** Tags a command's idempotency record with a data key, so both move between shards together. */
 function anchored(command: Command, key: string): Command {
   return command.type === "idempotent" ? { ...command, mark: { ...command.mark, key } } : command;
+}
+
+/** Gives a command the idempotency key of another one. */
+function marked(original: Command, command: Command): Command {
+  const isMarked = original.type === "idempotent" && isRetryableCommand(command);
+  return isMarked ? { ...original, command } : command;
+}
+
+/** Reads a shard's latest state, which is also its state at the revision that it has closed. */
+async function closedRead<T extends { readonly revision: number }>(
+  { position: { revision } }: ShardClient,
+  read: () => Promise<T>,
+): Promise<T> {
+  const result = await read();
+  return result.revision < revision ? { ...result, revision } : result;
 }

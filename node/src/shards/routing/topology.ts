@@ -35,7 +35,6 @@ export const NO_MAP: ShardMap = {
   version: 0,
   shards: [],
   prefixes: [],
-  wantedPrefixes: [],
   balances: true,
   retainMs: 0,
   goal: null,
@@ -101,7 +100,7 @@ export class Topology {
     );
   }
 
-  /** The highest revision that any shard is known to have reached. */
+  /** The store's latest revision, as far as this node knows. */
   get revision(): number {
     return highestRevision(this.shards);
   }
@@ -166,6 +165,19 @@ export class Topology {
       key = piece.end;
     }
     return pieces;
+  }
+
+  /** Splits several intervals among their current owners, as `route` does. */
+  routeAll(intervals: readonly Interval[]): readonly Piece[] | string {
+    const [only] = intervals;
+    if (only !== undefined && intervals.length === 1) return this.route(only);
+    const all: Piece[] = [];
+    for (const interval of intervals) {
+      const pieces = this.route(interval);
+      if (typeof pieces === "string") return pieces;
+      all.push(...pieces);
+    }
+    return all;
   }
 
   /** Whether the shard that held a key at a past revision has discarded that history. */
@@ -262,7 +274,7 @@ export class Topology {
     const shard: ShardClient = new ShardClient(this.#options, {
       number,
       clusterId,
-      local: host?.handlers ?? null,
+      local: host,
       onState: (before) => this.#onState(before, stateOf(shard)),
     });
     return shard;

@@ -38,7 +38,14 @@ import {
   idempotencyRecordFormat,
   intervalFormat,
   type KvRecord,
+  leaseHostsFormat,
   memberFormat,
+  type QueuedDecision,
+  queuedDecisionFormat,
+  type Reservation,
+  reservationFormat,
+  type Vote,
+  voteFormat,
   type Revision,
   resultFormat,
   revisionFormat as revision,
@@ -114,6 +121,19 @@ export interface Load {
   readonly keys: readonly string[];
 }
 
+/** Shard 0's response to a reservation. */
+export interface Grant {
+  readonly type: "granted";
+  /** The store's revision. The reserved ones follow it. */
+  readonly revision: number;
+  /** The number of reserved revisions: as many as were asked for, or 0 during a backup's pause. */
+  readonly count: number;
+  /** The shard's decisions up to `revision` that it hasn't applied, in order. */
+  readonly decisions: readonly QueuedDecision[];
+  /** Whether the decisions are incomplete, so that the reserved revisions can't be used. */
+  readonly hasMore: boolean;
+}
+
 export interface KeyAt {
   readonly key: Uint8Array;
   readonly revision: Revision | null;
@@ -122,7 +142,20 @@ export interface KeyAt {
 /** The request and response of each method. Most are those of `ReplicaPort`. */
 interface Methods {
   propose: [{ readonly command: Command; readonly writer: ClientIdentity | null }, CommandResult];
+  /** Prepares a part. The vote is null unless that has succeeded. It's safe to repeat. */
+  prepare: [
+    Methods["propose"][0] & { readonly waits: boolean },
+    { readonly result: CommandResult; readonly vote: Vote | null },
+  ];
+  /** Reserves revisions on shard 0. `behind`: the caller's log or term is older than its shard's. */
+  reserve: [
+    { readonly clusterId: string; readonly reservation: Reservation },
+    Grant | { readonly type: "behind"; readonly term: number },
+  ];
+  /** Waits for the shard's own acknowledged writes. It doesn't need shard 0. */
   readBarrier: [null, null];
+  /** Waits until the shard has closed a revision that covers every acknowledged write. */
+  sync: [null, null];
   /** Enforces a stale read's age limit. Responds with the age of the data in ms, if known. */
   boundAge: [StaleLimit, number | null];
   get: [Uint8Array, CurrentRecord];
@@ -133,9 +166,11 @@ interface Methods {
     readonly GetResult[],
   ];
   scan: [Omit<ScanRequest, "defer">, ScanResult];
-  events: [{ readonly from: EventPosition; readonly bytesMax: number }, EventsResult];
-  /** Raises this shard's revision to the given one, which another shard must have reached. */
-  advance: [number, null];
+  /** Reads events. The caller knows that the shard has closed the revision `closed`. */
+  events: [
+    { readonly from: EventPosition; readonly bytesMax: number; readonly closed: number },
+    EventsResult,
+  ];
   /** Responds once the shard has passed the given revision, or after a short timeout. */
   awaitRevision: [number, null];
   getLeases: [readonly bigint[], readonly (LeaseRow | undefined)[]];
@@ -175,6 +210,13 @@ export type Handlers = {
   readonly [M in Method]: (request: RequestOf<M>, deadlineMs: number) => Promise<ResponseOf<M>>;
 };
 
+/** A shard's replica on this node. */
+export interface LocalShard {
+  readonly handlers: Handlers;
+  /** Returns the replica's position. Its revision is the highest that is known to be closed. */
+  position(): ShardPosition;
+}
+
 const position = { revision, sub: u64 };
 const window = oneOf(["visible", "retained"]);
 const failure = { code: oneOf(["REVISION_COMPACTED", "REVISION_IN_FUTURE"]), revision };
@@ -191,7 +233,8 @@ const lease = struct<LeaseRow>({
   owner: text,
   grantedAt: u64,
   idleSinceMs: or(u64, null),
-  span: or(intervalFormat, undefined),
+  grantRevision: or(u64, undefined),
+  hosts: or(leaseHostsFormat, undefined),
   weight: or(u64, undefined),
 });
 /** The wire format of a write sent to another shard. It's written by hand for speed. */
@@ -213,7 +256,25 @@ export const FORMATS: {
   readonly [M in Method]: readonly [Format<RequestOf<M>>, Format<ResponseOf<M>>];
 } = {
   propose: [proposal, resultFormat],
+  prepare: [
+    {
+      write: (to, request) => {
+        proposal.write(to, request);
+        flag.write(to, request.waits);
+      },
+      read: (from) => ({ ...proposal.read(from), waits: flag.read(from) }),
+    },
+    struct({ result: resultFormat, vote: or(voteFormat, null) }),
+  ],
+  reserve: [
+    struct({ clusterId: text, reservation: reservationFormat }),
+    union({
+      granted: { revision: u64, count: u64, decisions: list(queuedDecisionFormat), hasMore: flag },
+      behind: { term: u64 },
+    }),
+  ],
   readBarrier: [nothing, nothing],
+  sync: [nothing, nothing],
   boundAge: [struct({ maxAgeMs: or(u64, null) }), or(u64, null)],
   get: [bytes, struct({ record: or(record, undefined), revision: u64 })],
   getMany: [list(bytes), struct({ records: list(or(record, undefined)), revision: u64 })],
@@ -245,7 +306,7 @@ export const FORMATS: {
     }),
   ],
   events: [
-    struct({ from: struct<EventPosition>(position), bytesMax: u64 }),
+    struct({ from: struct<EventPosition>(position), bytesMax: u64, closed: u64 }),
     union({
       events: {
         events: list(
@@ -261,7 +322,6 @@ export const FORMATS: {
       compacted: { revision },
     }),
   ],
-  advance: [u64, nothing],
   awaitRevision: [u64, nothing],
   getLeases: [list(big64), list(or(lease, undefined))],
   listLeases: [struct({ from: big64, max: u64 }), list(lease)],
@@ -306,11 +366,16 @@ export const NEED_LEADER: ReadonlySet<Method> = new Set<Method>([
   "propose",
   "readBarrier",
   "get",
-  "advance",
+  "sync",
+  "prepare",
+  "reserve",
   "timeToLive",
   "readBatch",
   "adminChange",
 ]);
+
+/** The calls that a shard other than shard 0 orders with shard 0. Its followers can't serve them. */
+export const ORDERED: ReadonlySet<Method> = new Set<Method>(["propose", "prepare", "sync", "get"]);
 
 /** Reports whether a method changes state. Such a call is never resent after a lost response. */
 export function isChange(method: Method): boolean {

@@ -37,6 +37,7 @@ const NOT_APPLIED: ReadonlySet<string> = new Set([
   "NO_LEADER",
   "OVERLOADED",
   "DEADLINE_EXCEEDED",
+  "SHARD_UNAVAILABLE",
 ]);
 
 /** The error of a call that was sent to another node. */

@@ -13,7 +13,7 @@ import {
   FORMATS,
   FRAME_BYTES,
   failureFormat,
-  type Handlers,
+  type LocalShard,
   isChange,
   type Method,
   methodFormat,
@@ -55,7 +55,7 @@ function encodeTrailer(trailer: Trailer): Uint8Array {
 
 export class ShardServer {
   readonly #options: ShardsOptions;
-  readonly #handlers: Handlers;
+  readonly #local: LocalShard;
   readonly #sessions = new Set<Session>();
   readonly #flushed = new Signal();
   #report: Report | null = null;
@@ -64,9 +64,9 @@ export class ShardServer {
   #proposals = 0;
   #isFlushDue = false;
 
-  constructor(options: ShardsOptions, handlers: Handlers) {
+  constructor(options: ShardsOptions, local: LocalShard) {
     this.#options = options;
-    this.#handlers = handlers;
+    this.#local = local;
   }
 
   accept(channel: Channel): ChannelHandlers {
@@ -118,9 +118,9 @@ export class ShardServer {
     if (isProposal) this.#proposals += 1;
     try {
       if (!NEED_LEADER.has(method) && minIndex > this.#index && minIndex > this.#position().index) {
-        await this.#handlers.readBarrier(null, deadlineMs);
+        await this.#local.handlers.readBarrier(null, deadlineMs);
       }
-      const response = await this.#handlers[method](request, deadlineMs);
+      const response = await this.#local.handlers[method](request, deadlineMs);
       const frame = this.#begin(session, call);
       if (isProposal || !this.#isCongested(session))
         FORMATS[method][1].write(frame.u8(1), response);
@@ -199,7 +199,7 @@ export class ShardServer {
   }
 
   #position(): ShardPosition {
-    const position = this.#options.driver().reader.position();
+    const position = this.#local.position();
     this.#index = position.index;
     return position;
   }

@@ -1,7 +1,8 @@
 /**
  * One shard, as a router sees it. Calls go to the local replica if it's this node's shard, and
  * otherwise to the leader. Whichever member serves them, `position` only moves forward, and it's
- * never older than a response.
+ * never older than a response. Its revision is closed: the shard will never change at or below it,
+ * and any member that has applied its index can serve it.
  */
 import type { CommandResult, ShardEntry, ShardMember, ShardStep } from "../../kv/index.ts";
 import {
@@ -17,6 +18,8 @@ import type { ShardsOptions } from "../ports.ts";
 import { BACKGROUND_MS, Signal, TICK_MS } from "../tasks.ts";
 import {
   type Handlers,
+  type LocalShard,
+  ORDERED,
   isChange,
   type Method,
   NEED_LEADER,
@@ -30,6 +33,7 @@ import { CallError, Link } from "./link.ts";
 /** A shard counts as down after it has had no leader for this many election timeouts. */
 const DOWN_TIMEOUTS = 4;
 const RETRY_MS = 10;
+const REACH_ATTEMPTS = 2;
 /** The errors after which a call had no effect, and may succeed on another member. */
 const RETRIED: ReadonlySet<string> = new Set([
   RETRY,
@@ -51,8 +55,8 @@ const PASSED_ON = [
 export interface ShardClientOptions {
   readonly number: number;
   readonly clusterId: string;
-  /** The local replica's handlers. Set only for this node's own shard. */
-  readonly local: Handlers | null;
+  /** Set only for this node's own shard. */
+  readonly local: LocalShard | null;
   /** Called when the shard's sharding state has changed, before readers see the new revision. */
   onState(before: ShardPosition["state"]): void;
 }
@@ -78,9 +82,13 @@ export class ShardClient {
   #best: Link | null = null;
   #leaderlessMs = 0;
   #observing: Promise<void> | null = null;
-  readonly #barriers = new Map<number, Promise<unknown>>();
-  #advancing: Promise<unknown> | null = null;
+  readonly #barriers = new Map<string, Promise<unknown>>();
+  #reaching: Promise<unknown> | null = null;
+  /** The highest revision that `hurry` was called with. */
   #wantedRevision = 0;
+  #isHurrying = false;
+  /** The log index that the local replica had applied when it was last read. */
+  #localIndex = 0;
   #isPolling = false;
   #isClosed = false;
 
@@ -123,7 +131,8 @@ export class ShardClient {
     }
     for (const [name, member] of wanted) {
       const link = new Link({ ...member, clusterId: this.clusterId }, this.#setup, {
-        onPosition: (position) => this.#options.local === null && this.#observe(position),
+        // A node of shard 0 needs no other member, because its replica forwards to the leader.
+        onPosition: (position) => (this.number > 0 || !this.#options.local) && this.#observe(position),
         onStatus: () => this.#choose(),
       });
       this.#links.set(name, link);
@@ -152,7 +161,10 @@ export class ShardClient {
 
   /** Updates the cached revision and log index of this node's own shard from its replica. */
   refresh(): void {
-    this.#observe(this.#setup.driver().reader.position());
+    const position = this.#options.local?.position();
+    if (position === undefined) return;
+    this.#localIndex = position.index;
+    this.#observe(position);
   }
 
   /**
@@ -167,7 +179,16 @@ export class ShardClient {
     const { local } = this.#options;
     if (local === null) return this.callLeader(method, request, deadline);
     if (this.isDown && NEED_LEADER.has(method)) return Promise.reject(this.unavailable());
-    return this.#callLocal(local[method], request, deadline);
+    if (this.number > 0 && !this.#servesLocally(method))
+      return this.callLeader(method, request, deadline);
+    return this.#callLocal(local.handlers, { method, request }, deadline);
+  }
+
+  /** Whether the replica of a shard other than shard 0 can serve a call as the leader would. */
+  #servesLocally(method: Method): boolean {
+    const { raft, state } = this.#setup.driver().position();
+    if (ORDERED.has(method)) return raft.role === "leader";
+    return Math.max(this.#localIndex, state.appliedIndex) >= this.position.index;
   }
 
   /** Makes a call over the network to the shard's leader, even for this node's own shard. */
@@ -197,14 +218,24 @@ export class ShardClient {
     return this.call("propose", { command: { type: "shard", step }, writer: null }, deadline);
   }
 
-  /** Waits until the shard's known position covers all acknowledged writes. Calls are batched. */
+  /** Waits until the shard's known position covers its own acknowledged writes. */
   readBarrier(deadline: Deadline): Promise<unknown> {
-    const similar = Math.ceil(deadline.leftMs / 100);
+    return this.#barrier("readBarrier", deadline);
+  }
+
+  /** Waits until the shard's known position covers every acknowledged write of the store. */
+  sync(deadline: Deadline): Promise<unknown> {
+    return this.#barrier(this.number === 0 ? "readBarrier" : "sync", deadline);
+  }
+
+  /** Makes one call for all barriers of this turn that have a similar deadline. */
+  #barrier(method: "readBarrier" | "sync", deadline: Deadline): Promise<unknown> {
+    const similar = `${method} ${Math.ceil(deadline.leftMs / 100)}`;
     const barrier =
       this.#barriers.get(similar) ??
       new Promise<void>((resolve) => this.#setup.runtime.defer(resolve)).then(() => {
         this.#barriers.delete(similar);
-        return this.call("readBarrier", null, deadline);
+        return this.call(method, null, deadline);
       });
     this.#barriers.set(similar, barrier);
     return barrier;
@@ -218,17 +249,37 @@ export class ShardClient {
     this.report &&= { ...this.report, ...current };
   }
 
-  /** Raises the shard's revision. @param revision must come from a shard, not from a client */
-  async advanceTo(revision: number): Promise<void> {
-    this.#wantedRevision = Math.max(this.#wantedRevision, revision);
-    while (this.position.revision < revision) {
-      this.#advancing ??= this.call("advance", this.#wantedRevision, this.#background()).finally(
-        () => {
-          this.#advancing = null;
-        },
-      );
-      await this.#advancing;
+  /**
+   * Waits until the shard has closed a revision.
+   * @param revision must come from a shard, not from a client
+   */
+  async reach(revision: number): Promise<void> {
+    for (let attempts = 0; this.position.revision < revision; attempts += 1) {
+      // The first barrier may have begun before the store reached the revision.
+      if (attempts > REACH_ATTEMPTS) throw this.unavailable(`it's behind revision ${revision}`);
+      this.#reaching ??= this.sync(this.#background()).finally(() => {
+        this.#reaching = null;
+      });
+      await this.#reaching;
     }
+  }
+
+  /** Has the shard close a revision in the background. After a failure, it must be asked again. */
+  hurry(revision: number): void {
+    this.#wantedRevision = Math.max(this.#wantedRevision, revision);
+    if (this.#isHurrying || this.position.revision >= this.#wantedRevision) return;
+    this.#isHurrying = true;
+    void this.reach(this.#wantedRevision).then(
+      () => {
+        this.#isHurrying = false;
+        this.hurry(0);
+      },
+      async (error: unknown) => {
+        tolerate(error);
+        await sleep(this.#setup.runtime, TICK_MS);
+        this.#isHurrying = false;
+      },
+    );
   }
 
   /** Polls the shard's revision and calls `listener`, until the returned function is called. */
@@ -254,15 +305,19 @@ export class ShardClient {
   }
 
   async #callLocal<M extends Method>(
-    handler: Handlers[M],
-    request: RequestOf<M>,
+    handlers: Handlers,
+    { method, request }: { readonly method: M; readonly request: RequestOf<M> },
     deadline: Deadline,
   ): Promise<ResponseOf<M>> {
     let response: ResponseOf<M>;
     try {
-      response = await handler(request, deadline.leftMs);
+      response = await handlers[method](request, deadline.leftMs);
     } catch (error) {
-      throw codeOf(error) === "NO_LEADER" ? this.unavailable() : error;
+      if (codeOf(error) !== "NO_LEADER") throw error;
+      // This node has lost its leadership before the call had any effect.
+      if (this.number > 0 && ORDERED.has(method) && !deadline.hasPassed)
+        return await this.callLeader(method, request, deadline);
+      throw this.unavailable();
     }
     // Refresh the shard's cached revision before returning. Concurrent calls share one read.
     this.#observing ??= Promise.resolve().then(() => {
@@ -270,8 +325,7 @@ export class ShardClient {
       this.refresh();
     });
     // For a write, ignore a failure to read the new revision, since the write itself succeeded.
-    const isWrite = handler === this.#options.local?.propose;
-    await (isWrite ? this.#observing.catch(tolerate) : this.#observing);
+    await (method === "propose" ? this.#observing.catch(tolerate) : this.#observing);
     return response;
   }
 
@@ -289,6 +343,8 @@ export class ShardClient {
   #toError(method: Method, { code, message, late }: CallError): ReplicaError {
     if (late !== null) return unknownOutcome(`shard ${this.number}: ${message}`, late);
     const isUnknown = isChange(method) && !RETRIED.has(code);
+    // The member names the shard that it couldn't reach, which is shard 0.
+    if (code === "SHARD_UNAVAILABLE") return new ReplicaError(code, message);
     const known = PASSED_ON.find((one) => one === code) ?? (isUnknown ? "OUTCOME_UNKNOWN" : null);
     return known === null
       ? this.unavailable(message)
@@ -297,8 +353,12 @@ export class ShardClient {
 
   #observe(position: ShardPosition): void {
     const before = this.position;
-    if (position.index <= before.index) return;
-    this.position = position;
+    const revision = Math.max(position.revision, before.revision);
+    if (position.index <= before.index) {
+      if (revision > before.revision) this.position = { ...before, revision };
+      return;
+    }
+    this.position = revision === position.revision ? position : { ...position, revision };
     if (position.stateIndex !== before.stateIndex) this.#options.onState(before.state);
   }
 

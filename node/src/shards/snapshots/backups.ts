@@ -1,7 +1,7 @@
 /**
- * Takes a snapshot of all shards at one moment: pause each, open a snapshot on each, resume each.
- * A `resume` succeeds only if its pause has lasted until then, so safety depends on no clock. Any
- * node can coordinate this. If it dies, each leader ends its own shard's pause.
+ * Takes a snapshot of all shards at one revision: pause shard 0, which stops all writes, open a
+ * snapshot on each shard, and resume. A `resume` succeeds only if the pause has lasted until then, so
+ * safety depends on no clock. Any node can coordinate this. If it dies, shard 0 ends the pause.
  */
 import { isSharded, type ShardState } from "../../kv/index.ts";
 import { codeOf, type Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
@@ -24,24 +24,17 @@ export interface StoreSnapshot {
   readonly clusterId: string;
   readonly index: number;
   readonly term: number;
-  /** The highest revision of any shard. */
   readonly revision: number;
   /** Each shard's sharding state at the moment of the backup, indexed by shard number. */
   readonly states: readonly ShardState[];
   readonly parts: readonly Pick<RemoteSnapshot, "next" | "close">[];
 }
 
-/** One backup attempt's paused shards and open snapshots, which it must resume and close. */
-interface Attempt {
-  readonly pauses: Map<ShardClient, number>;
-  readonly parts: RemoteSnapshot[];
-  readonly deadline: Deadline;
-}
 
 export class Backups {
   readonly #options: ShardsOptions;
   readonly #topology: Topology;
-  /** The revision at which a backup paused this shard's writes, and when that was first seen. */
+  /** The revision at which a backup paused the store, and when that was first seen. */
   #paused = { revision: 0, seenMs: 0 };
   /** How often this node recently timed out a backup's pause of writes, and when it last did. */
   #overdue = { count: 0, atMs: 0 };
@@ -71,7 +64,7 @@ export class Backups {
       if (!shards.includes(own))
         throw new ReplicaError("NOT_BOOTSTRAPPED", `shard ${own.number} isn't part of a store`);
       // Check that all shards are up first, so that none pauses for a backup that must fail.
-      await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
+      await Promise.all(shards.map((shard) => shard.sync(deadline)));
       const startedMs = runtime.monotonicMs();
       try {
         return await this.#attempt(deadline);
@@ -101,43 +94,31 @@ export class Backups {
   }
 
   async #attempt(deadline: Deadline): Promise<StoreSnapshot> {
-    if (this.#topology.shards.some((shard) => stateOf(shard).pausedAt > 0)) throw busy();
-    const attempt: Attempt = { pauses: new Map(), parts: [], deadline };
-    const [opened] = await Promise.allSettled([this.#pauseAndOpen(attempt)]);
-    const pauses = [...attempt.pauses];
-    const lasted = await Promise.all(pauses.map(([shard, revision]) => resume(shard, revision)));
-    const [late] = pauses[lasted.indexOf(false)] ?? [];
-    if (opened.status === "fulfilled" && late === undefined) return opened.value;
-    for (const part of attempt.parts) part.close();
-    if (opened.status === "rejected") throw opened.reason;
-    const why = `the pause of shard ${late?.number} ended before all shards had opened a snapshot`;
-    throw new ReplicaError("OVERLOADED", why);
-  }
-
-  async #pauseAndOpen(attempt: Attempt): Promise<StoreSnapshot> {
     const { home } = this.#topology;
-    // Pause writes on shard 0 first, which blocks other backups and changes to the shard list.
-    await this.#pause(home, attempt);
-    const { shards } = this.#topology;
-    const pausing = shards.slice(1).map((shard) => this.#pause(shard, attempt));
-    for (const one of await Promise.allSettled(pausing))
-      if (one.status === "rejected") throw one.reason;
-    const states = shards.map(stateOf);
-    const { parts, pauses, deadline } = attempt;
-    for (const shard of shards)
-      parts.push(new RemoteSnapshot(this.#options.runtime, shard, pauses.get(shard) ?? 0));
-    const opened = await Promise.all(parts.map((part) => part.open(deadline)));
-    const revision = Math.max(...opened.map((one) => one.revision));
-    return { ...first(opened), clusterId: home.clusterId, revision, states, parts };
+    if (stateOf(home).pausedAt > 0) throw busy();
+    const paused = await home.step({ type: "pause" }, deadline).catch((error: unknown) => {
+      // Report a pause with an unknown outcome as an unavailable shard. It expires by itself.
+      throw codeOf(error) === "OUTCOME_UNKNOWN" ? home.unavailable("it didn't pause") : error;
+    });
+    if (paused.type === "failed") throw busy();
+    const parts: RemoteSnapshot[] = [];
+    const [opened] = await Promise.allSettled([this.#open(paused.revision, parts, deadline)]);
+    const hasLasted = await resume(home, paused.revision);
+    if (opened.status === "fulfilled" && hasLasted) return opened.value;
+    for (const part of parts) part.close();
+    if (opened.status === "rejected") throw opened.reason;
+    throw new ReplicaError("OVERLOADED", "the pause ended before all shards had opened a snapshot");
   }
 
-  async #pause(shard: ShardClient, { pauses, deadline }: Attempt): Promise<void> {
-    const result = await shard.step({ type: "pause" }, deadline).catch((error: unknown) => {
-      // Report a pause with an unknown outcome as an unavailable shard. It expires by itself.
-      throw codeOf(error) === "OUTCOME_UNKNOWN" ? shard.unavailable("it didn't pause") : error;
-    });
-    if (result.type === "failed") throw busy();
-    pauses.set(shard, result.revision);
+  /** Opens a snapshot on each shard, and adds it to `parts` for the caller to close. */
+  async #open(revision: number, parts: RemoteSnapshot[], deadline: Deadline): Promise<StoreSnapshot> {
+    const { shards, home } = this.#topology;
+    // Wait for the writes that had their revisions before the pause, and for the decisions.
+    await Promise.all(shards.map((shard) => shard.sync(deadline)));
+    const states = shards.map(stateOf);
+    for (const shard of shards) parts.push(new RemoteSnapshot(this.#options.runtime, shard, revision));
+    const opened = await Promise.all(parts.map((part) => part.open(deadline)));
+    return { ...first(opened), clusterId: home.clusterId, revision, states, parts };
   }
 }
 

@@ -3,6 +3,7 @@
  * on the old state before it is closed. Read errors are reported, so that a node that can't read
  * its state stops serving.
  */
+import { type PreparedPart, type QueuedDecision } from "../../kv/index.ts";
 import type {
   EventPosition,
   IdempotencyRecord,
@@ -72,6 +73,14 @@ export class CurrentReader implements StoredReader {
 
   idempotencyRecords(from: number, max: number): RecordPage {
     return this.#read((reader) => reader.idempotencyRecords(from, max));
+  }
+
+  decisions(shard: number, after: number, max: number): readonly QueuedDecision[] {
+    return this.#read((reader) => reader.decisions(shard, after, max));
+  }
+
+  preparedPart(id: number): PreparedPart | undefined {
+    return this.#read((reader) => reader.preparedPart(id));
   }
 
   sizes(range: KeyRange, max: number): Promise<readonly KeySize[]> {

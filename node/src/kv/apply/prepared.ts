@@ -1,0 +1,177 @@
+/**
+ * A shard's side of two-phase commit: it checks its part of a write, and locks the part's keys until
+ * shard 0 has decided. Reads ignore the locks, because a decision always gets a later revision.
+ */
+import { acceptsWrites } from "../shard/fence.ts";
+import { keyInterval, merged, overlapsAny, toInterval } from "../shard/intervals.ts";
+import {
+  type Decision,
+  type LeaseUse,
+  ledgerOf,
+  type Part,
+  type ParticipantStep,
+  type PartSummary,
+  type PreparedPart,
+} from "../shard/ledger.ts";
+import type { Interval } from "../shard/types.ts";
+import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
+import { type Applying, changeLedger } from "./decisions.ts";
+import { growthOf, growsTooMuch } from "./growth.ts";
+import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
+import { rowsIn } from "./range-budget.ts";
+import { failed, nextRevision, type StateView } from "./state.ts";
+import { Plan } from "./transaction.ts";
+
+/** The most parts that a shard holds, and their total size, unless there is only one. */
+const PARTS_MAX = 256;
+const PARTS_BYTES_MAX = 8 * 1024 * 1024;
+
+type Step<Type extends string> = Extract<ParticipantStep | Decision, { readonly type: Type }>;
+type Writes = PreparedPart["writes"];
+
+function spanOf({ write }: Writes[number]): KeySpan {
+  return write.type === "put" ? { start: write.key, end: null } : write.range;
+}
+
+/** Returns the keys that a part writes, and those that it reads or writes. */
+export function locksOf(part: Part): Pick<PreparedPart, "written" | "locked"> {
+  const written = part.writes.map(spanOf).map(toInterval);
+  // Lock an idempotency record through its key, which every attempt of the request needs.
+  if (part.mark?.key !== undefined) written.push(keyInterval(part.mark.key));
+  const guarded = part.guards.map(({ comparison }) => toInterval(comparison.range));
+  return { written: merged(written), locked: merged([...written, ...guarded]) };
+}
+
+/** Whether a prepared part has locked some of these keys, so that they can't be written. */
+export function isLocked(view: StateView, intervals: readonly Interval[]): boolean {
+  if (ledgerOf(view.settings).parts.length === 0) return false;
+  return view.parts().some(({ locked }) => intervals.some((one) => overlapsAny(locked, one)));
+}
+
+/** Runs all checks of a part. @returns the changes that it makes, or its result if it makes none */
+export function checkPart(
+  view: StateView,
+  part: Part,
+): CommandResult | Pick<PreparedPart, "writes" | "changes" | "written" | "locked"> {
+  const { sharding } = view.settings;
+  const locks = locksOf(part);
+  if (sharding === undefined || !locks.locked.every((one) => acceptsWrites(sharding, one)))
+    return failed(view, "WRONG_SHARD");
+  const record = part.mark === undefined ? null : view.recordOf(part.mark);
+  if (record !== null) return { type: "repeated", revision: view.revision, record };
+  const plan = new Plan(view, part);
+  for (const { comparison, holds } of part.guards) {
+    const outcome = plan.holds(comparison);
+    if (outcome !== holds) return failed(view, typeof outcome === "string" ? outcome : "CONFLICT");
+  }
+  for (const { write } of part.writes) {
+    const rejection = plan.addWrite(write);
+    if (rejection !== null) return failed(view, rejection);
+  }
+  const rejection = putsRejection(view, plan.writes);
+  if (rejection !== null) return failed(view, rejection);
+  if (!plan.chargeDeletes()) return failed(view, "RANGE_TOO_LARGE");
+  // Only shard 0 enforces the limit on growth, after the others have subtracted theirs.
+  if (sharding.shard === 0 && growsTooMuch(view, part, plan.writes))
+    return failed(view, "CONFLICT");
+  const writes = plan.writes.map((write, at) => ({ sub: part.writes[at]?.sub ?? 0, write }));
+  const puts = plan.writes.filter(({ type }) => type === "put").length;
+  return { ...locks, writes, changes: puts + plan.deletedKeys };
+}
+
+/** Applies checked writes at the next revision. */
+export function applyWrites({ view, sink }: Applying, writes: Writes): void {
+  const revision = nextRevision(view);
+  for (const { sub, write } of writes) {
+    sink.orderNext({ revision, sub });
+    if (write.type === "delete") deleteSpan(view, sink, { ...write.range, revision });
+    else {
+      const previous = view.get(write.key);
+      sink.put(write.key, recordAfter(write, revision, previous), previous);
+    }
+  }
+}
+
+/** Lists the leases whose end, before the part is applied, would change its checks or its count. */
+function leasesUsed(view: StateView, { guards, writes }: Part): readonly LeaseUse[] {
+  const uses = new Map<bigint, { -readonly [Name in keyof LeaseUse]: LeaseUse[Name] }>();
+  const use = (lease: bigint, isDeleted: boolean): void => {
+    if (lease === NO_LEASE) return;
+    const grantRevision = view.lease(lease)?.grantRevision ?? 0;
+    const known = uses.get(lease) ?? { lease, grantRevision, deletes: 0, isRequired: false };
+    uses.set(lease, known);
+    if (isDeleted) known.deletes += 1;
+    else known.isRequired = true;
+  };
+  const useKeys = (span: KeySpan, isDeleted: boolean): void => {
+    for (const { record } of rowsIn(view, span)) use(record.lease, isDeleted);
+  };
+  for (const { comparison } of guards) useKeys(comparison.range, false);
+  for (const { write } of writes) {
+    if (write.type === "delete") useKeys(write.range, true);
+    else {
+      if (typeof write.lease === "bigint") use(write.lease, false);
+      if (write.mustExist || write.keepsValue) useKeys({ start: write.key, end: null }, false);
+    }
+  }
+  return [...uses.values()];
+}
+
+/** Estimates the memory of a part, which holds each key in its write and in its locks. */
+export function partBytes({ guards, writes }: Pick<Part, "guards"> & { writes: Writes }): number {
+  const spans = [...guards.map(({ comparison }) => comparison.range), ...writes.map(spanOf)];
+  let bytes = 0;
+  for (const { start, end } of spans) bytes += 256 + 4 * (start.length + (end?.length ?? 0));
+  for (const { write } of writes) bytes += write.type === "put" ? write.value.length : 0;
+  return bytes;
+}
+
+/** Prepares a part. It fails with LOCKED if it must wait for other parts, and can be repeated. */
+export function applyPrepare(to: Applying, step: Step<"prepare">): CommandResult {
+  const { view, sink } = to;
+  const { id, snapshot, holdMs, part } = step;
+  const { parts } = ledgerOf(view.settings);
+  const prepared = { type: "settings", revision: view.revision } as const;
+  if (parts.some((one) => one.id === id)) return prepared;
+  const { written, locked } = locksOf(part);
+  const isWritten = (other: PreparedPart): boolean =>
+    locked.some((one) => overlapsAny(other.written, one));
+  if (isLocked(view, written) || view.parts().some(isWritten)) return failed(view, "LOCKED");
+  const checked = checkPart(view, part);
+  if ("type" in checked) return checked;
+  const bytes = partBytes({ guards: part.guards, writes: checked.writes });
+  const totalBytes = parts.reduce((sum, one) => sum + one.bytes, bytes);
+  if (parts.length >= PARTS_MAX || (parts.length > 0 && totalBytes > PARTS_BYTES_MAX))
+    return failed(view, "LOCKED");
+  const changed = checked.writes.map(({ write }) => write);
+  const growth = part.growthMax === undefined ? [] : growthOf(view, part.growthMax, changed);
+  const mark = part.mark && { mark: part.mark };
+  sink.storePart({ id, ...checked, ...mark, growth, leases: leasesUsed(view, part) });
+  changeLedger(to, { parts: [...parts, { id, snapshot, holdMs, bytes, index: view.index }] });
+  return prepared;
+}
+
+/** Applies a prepared part that shard 0 has committed. That can't fail. */
+export function applyFinish(to: Applying, { id, result }: Step<"finish">): CommandResult {
+  const { view, sink } = to;
+  const part = view.parts().find((one) => one.id === id);
+  if (part === undefined) return failed(view, "CONFLICT");
+  applyWrites(to, part.writes);
+  if (part.mark !== undefined) sink.remember(part.mark, result);
+  return releaseParts(to, (one) => one.id === id);
+}
+
+/** Unlocks parts. A range that is frozen for a move settles once none has a lock in it. */
+export function releaseParts(to: Applying, isOver: (part: PartSummary) => boolean): CommandResult {
+  const { view, sink } = to;
+  const { parts } = ledgerOf(view.settings);
+  const over = parts.filter(isOver);
+  for (const { id } of over) sink.dropPart(id);
+  if (over.length > 0) changeLedger(to, { parts: parts.filter((one) => !over.includes(one)) });
+  const { sharding } = view.settings;
+  if (sharding?.frozen?.settledAt === null && !isLocked(view, [sharding.frozen])) {
+    const frozen = { ...sharding.frozen, settledAt: view.revision };
+    sink.changeSettings({ ...view.settings, sharding: { ...sharding, frozen } });
+  }
+  return { type: "settings", revision: view.revision };
+}

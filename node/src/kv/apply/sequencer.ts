@@ -1,0 +1,113 @@
+/**
+ * Applies the commands of shard 0 as the sequencer: it hands out revisions, and decides everything
+ * that must happen on several shards at one revision (docs/internals/sharding.md).
+ */
+import { commonPrefix } from "../shard/intervals.ts";
+import {
+  type Decision,
+  type HostedLease,
+  type Reservation,
+  participantOf,
+  type SequencerStep,
+} from "../shard/ledger.ts";
+import { type ClusterSettings, type CommandResult, type Revision, toRevision } from "../types.ts";
+import { type Applying, changeParticipants, decide } from "./decisions.ts";
+import { isGranted } from "./lease.ts";
+import { applyWrites, checkPart } from "./prepared.ts";
+import { failed, nextRevision } from "./state.ts";
+
+type Step<Type extends SequencerStep["type"]> = Extract<SequencerStep, { readonly type: Type }>;
+
+/** Whether a reservation changes more than the revision: the shard's term, or its watermark. */
+export function changesParticipant(
+  settings: ClusterSettings,
+  { shard, term, watermark }: Reservation,
+): boolean {
+  const known = participantOf(settings, shard);
+  return term !== known.term || watermark > known.watermark;
+}
+
+/** Whether a reservation comes from a leader that another one has replaced. */
+export function isDeposed(
+  settings: ClusterSettings,
+  { shard, term, replacesTerm }: Reservation,
+): boolean {
+  const known = participantOf(settings, shard);
+  return term < known.term && replacesTerm !== known.term;
+}
+
+export function applyReserve(to: Applying, step: Step<"reserve">): CommandResult {
+  const { view, sink } = to;
+  const { shard, term, count, applied } = step;
+  if (isDeposed(view.settings, step)) return failed(view, "CONFLICT");
+  if (count > 0 && view.settings.sharding?.pausedAt !== 0) return failed(view, "WRONG_SHARD");
+  if (changesParticipant(view.settings, step)) {
+    const watermark = Math.max(step.watermark, participantOf(view.settings, shard).watermark);
+    changeParticipants(to, new Map([[shard, { term, watermark }]]));
+  }
+  // Another shard is ahead only if it has skipped revisions, or shard 0 has lost some.
+  const revision = toRevision(Math.max(view.revision, applied) + count);
+  if (revision > view.revision) sink.skipTo(revision, { keepsHistory: true });
+  return { type: "settings", revision };
+}
+
+export function applyConfirm({ view, sink }: Applying, step: Step<"confirm">): CommandResult {
+  for (const revision of step.revisions) sink.dequeue(step.shard, revision);
+  return { type: "settings", revision: view.revision };
+}
+
+export function applyAttach(to: Applying, { shard, leases }: Step<"attach">): CommandResult {
+  const { view, sink } = to;
+  const revision = nextRevision(view);
+  const hosted: HostedLease[] = [];
+  for (const { lease, prefix } of leases) {
+    const stored = view.lease(lease);
+    if (stored === undefined) continue;
+    const { hosts = [], grantRevision = 0 } = stored;
+    const known = hosts.find((one) => one.shard === shard);
+    const host = { shard, prefix: commonPrefix(prefix, known?.prefix ?? prefix), revision };
+    sink.markLease(lease, { hosts: [...hosts.filter((one) => one !== known), host] });
+    hosted.push({ lease, grantRevision });
+  }
+  if (hosted.length > 0) decide(to, new Map([[shard, { type: "host", leases: hosted }]]));
+  return { type: "settings", revision: view.revision };
+}
+
+/** Commits a write that spans shards, unless a participant may have released its part. */
+export function applyCommit(to: Applying, step: Step<"commit">): CommandResult {
+  const { view, sink } = to;
+  const { id, snapshot, shards, part } = step;
+  const isReleased = (shard: number): boolean =>
+    snapshot < participantOf(view.settings, shard).watermark;
+  if (shards.some(isReleased)) return failed(view, "CONFLICT");
+  // The end of a lease doesn't wait for locks, so the other shards delete its keys first.
+  const ended = step.leases.filter((one) => !isGranted(view, one));
+  if (ended.some(({ isRequired }) => isRequired)) return failed(view, "CONFLICT");
+  const own = checkPart(view, part);
+  if ("type" in own) return own;
+  const puts = own.writes.filter(({ write }) => write.type === "put").length;
+  const deletes = ended.reduce((sum, one) => sum - one.deletes, own.changes - puts);
+  const result = withDeletes(step.result, nextRevision(view), deletes);
+  const finish: Decision = { type: "finish", id, result };
+  decide(to, new Map(shards.map((shard) => [shard, finish])), () => applyWrites(to, own.writes));
+  if (part.mark !== undefined) sink.remember(part.mark, result);
+  return result;
+}
+
+/** Returns a write's result at its revision, with more or fewer deleted keys. */
+export function withDeletes(
+  result: CommandResult,
+  revision: Revision,
+  more: number,
+): CommandResult {
+  switch (result.type) {
+    case "deleted":
+      return { ...result, revision, count: result.count + more };
+    case "batch":
+      return { ...result, revision, deletes: result.deletes + more };
+    case "transaction":
+      return { ...result, revision, changes: result.changes + more };
+    default:
+      return { ...result, revision };
+  }
+}

@@ -1,0 +1,327 @@
+/**
+ * Orders the writes and reads of a shard other than shard 0. It runs on that shard's leader.
+ *
+ * One call to shard 0 serves all requests that have arrived. It reserves a revision for each write,
+ * and returns the store's revision and the decisions before it. The leader proposes the decisions,
+ * and then the writes. Once everything up to the store's revision is applied, that revision is
+ * closed: this shard will never change at or below it, so reads can use it.
+ */
+import {
+  type Command,
+  type CommandResult,
+  isStampable,
+  type Ledger,
+  needsStamp,
+  type QueuedDecision,
+  type Reservation,
+  type Stamp,
+} from "../../kv/index.ts";
+import {
+  type ClientIdentity,
+  codeOf,
+  Deadline,
+  ReplicaError,
+  tolerate,
+} from "../../replica/index.ts";
+import type { ShardsOptions } from "../ports.ts";
+import type { Grant } from "../rpc/calls.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { BACKGROUND_MS } from "../tasks.ts";
+
+/** Maximum number of requests that wait for shard 0 or for a lock. */
+const WAITING_MAX = 32_768;
+
+interface Waiter<T> {
+  readonly deadline: Deadline;
+  resolve(value: T): void;
+  reject(error: unknown): void;
+}
+
+export interface Proposal {
+  readonly command: Command;
+  readonly writer: ClientIdentity | null;
+}
+
+interface Write extends Proposal, Waiter<CommandResult> {
+  /** Whether it waits for locks until its deadline. Otherwise only for decided parts. */
+  readonly isPatient: boolean;
+  /** Set while locks block it: its result, and the ledger that had those locks. */
+  blocked: { readonly result: CommandResult; readonly ledger: Ledger | undefined } | null;
+}
+
+/** What a leader remembers about its own proposals. */
+interface Tenure {
+  readonly term: number;
+  /** Resolves when all stamped proposals so far have ended. */
+  settled: Promise<unknown>;
+  /** The highest revision of a proposal whose outcome is unknown. */
+  unknown: number;
+  /** The revision of the last decision that is on its way into the log. */
+  proposed: number;
+}
+
+/** Whether a command takes a revision. A compaction needs the shard to have reached its own. */
+export function takesRevision(command: Command): boolean {
+  return needsStamp(command) || command.type === "compact" || command.type === "reject";
+}
+
+/** Returns the watermark that shard 0 must have recorded before a command may release locks. */
+function watermarkOf({ command }: Write): number {
+  if (command.type !== "shard") return 0;
+  const { step } = command;
+  if (step.type === "thaw") return step.revision + 1;
+  return step.type === "expire" ? step.watermark : 0;
+}
+
+export class Stamper {
+  /** The highest revision that this node has closed. It stays valid after an election. */
+  closed = 0;
+  readonly #options: ShardsOptions;
+  readonly #home: () => ShardClient;
+  readonly #onClosed: () => void;
+  #writes: Write[] = [];
+  /** The writes that locks have blocked. They join every round, but start none by themselves. */
+  #blocked: Write[] = [];
+  #barriers: Waiter<void>[] = [];
+  /** The requests of the call that is in flight. */
+  #round: { readonly writes: Write[]; readonly barriers: Waiter<void>[] } | null = null;
+  #tenure: Tenure = { term: 0, settled: Promise.resolve(), unknown: 0, proposed: 0 };
+  #isDue = false;
+  #isRunning = false;
+
+  /** @param home returns shard 0. It throws if this shard hasn't joined a store. */
+  constructor(options: ShardsOptions, home: () => ShardClient, onClosed: () => void) {
+    this.#options = options;
+    this.#home = home;
+    this.#onClosed = onClosed;
+  }
+
+  /**
+   * Proposes a command, with a stamp if it takes a revision, and again while its keys are locked.
+   * @throws ReplicaError NO_LEADER unless this node leads; SHARD_UNAVAILABLE without shard 0; or as
+   * `ReplicaPort.propose`
+   */
+  propose(proposal: Proposal, deadlineMs: number, isPatient = true): Promise<CommandResult> {
+    return new Promise((resolve, reject) => {
+      this.#admit();
+      const deadline = new Deadline(this.#options.runtime, deadlineMs);
+      const { command, writer } = proposal;
+      const write = { command, writer, deadline, isPatient, blocked: null, resolve, reject };
+      if (takesRevision(command)) {
+        this.#writes.push(write);
+        this.#schedule();
+      } else void this.#send(write, command, this.#tenure);
+    });
+  }
+
+  /** Waits until `closed` covers every acknowledged write of the store. @throws as `propose` */
+  barrier(deadlineMs: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#admit();
+      const deadline = new Deadline(this.#options.runtime, deadlineMs);
+      this.#barriers.push({ deadline, resolve, reject });
+      this.#schedule();
+    });
+  }
+
+  /** Retries the blocked writes if the locks have changed. Call it after each applied batch. */
+  onApplied(): void {
+    const { ledger } = this.#state().settings;
+    if (this.#blocked.some(({ blocked }) => blocked?.ledger !== ledger)) this.#schedule();
+  }
+
+  /** Ends the requests whose deadline has passed, and retries those that a backup has delayed. */
+  tick(): void {
+    const late = (): ReplicaError =>
+      new ReplicaError("SHARD_UNAVAILABLE", "shard 0 is unavailable: it gave no revision in time");
+    const expire = <T extends Waiter<never> & Partial<Write>>(waiters: T[]): void => {
+      if (!waiters.some(({ deadline }) => deadline.hasPassed)) return;
+      for (const one of waiters.splice(0)) {
+        if (!one.deadline.hasPassed) waiters.push(one);
+        else if (one.blocked) one.resolve(one.blocked.result);
+        else one.reject(late());
+      }
+    };
+    for (const writes of [this.#writes, this.#blocked, this.#round?.writes ?? []]) expire(writes);
+    for (const barriers of [this.#barriers, this.#round?.barriers ?? []]) expire(barriers);
+    const isDeposed = this.#blocked.length > 0 && this.#term() === null;
+    if (this.#writes.length > 0 || isDeposed) this.#schedule();
+  }
+
+  #admit(): void {
+    if (this.#term() === null) throw notLeading();
+    if (this.#writes.length + this.#blocked.length + this.#barriers.length >= WAITING_MAX)
+      throw new ReplicaError("OVERLOADED", "too many requests wait for a revision or a lock");
+  }
+
+  #state() {
+    return this.#options.driver().position().state;
+  }
+
+  /** Returns the term in which this node leads, or null. */
+  #term(): number | null {
+    const { role, term } = this.#options.driver().position().raft;
+    return role === "leader" ? term : null;
+  }
+
+  #schedule(): void {
+    this.#isDue = true;
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const { runtime } = this.#options;
+    runtime.defer(() => void this.#run().catch((error: Error) => runtime.fatal(error)));
+  }
+
+  async #run(): Promise<void> {
+    while (this.#isDue) {
+      this.#isDue = false;
+      const writes = [...this.#blocked.splice(0), ...this.#writes.splice(0)];
+      const barriers = this.#barriers.splice(0);
+      if (writes.length + barriers.length === 0) break;
+      this.#round = { writes, barriers };
+      try {
+        await this.#serve(writes, barriers);
+      } catch (error) {
+        for (const { reject } of [...writes, ...barriers]) reject(error);
+        tolerate(error);
+      }
+      this.#round = null;
+    }
+    this.#isRunning = false;
+  }
+
+  async #serve(writes: Write[], barriers: Waiter<void>[]): Promise<void> {
+    const term = this.#term();
+    if (term === null) throw notLeading();
+    if (this.#tenure.term !== term)
+      this.#tenure = { term, settled: Promise.resolve(), unknown: 0, proposed: 0 };
+    const tenure = this.#tenure;
+    const count = writes.filter(({ command }) => takesRevision(command)).length;
+    const watermark = writes.reduce((most, one) => Math.max(most, watermarkOf(one)), 0);
+    const grant = await this.#reserve({ term, count, watermark });
+    if (this.#term() !== term) throw notLeading();
+    const after = this.#proposeDecisions(tenure, grant.decisions);
+    if (grant.hasMore) {
+      await tenure.settled;
+      this.#barriers.unshift(...barriers);
+      this.#isDue = true;
+    } else if (barriers.length > 0) this.#close(tenure, { ...grant, after }, barriers);
+    if (grant.hasMore || grant.count < count) {
+      this.#writes = writes.concat(this.#writes);
+      return;
+    }
+    let { revision } = grant;
+    for (const write of writes) {
+      const { command, blocked } = write;
+      if (blocked !== null && after === 0 && blocked.ledger === this.#state().settings.ledger) {
+        if (write.isPatient) this.#blocked.push(write);
+        else write.resolve(blocked.result);
+      } else if (takesRevision(command)) {
+        revision += 1;
+        const sent = this.#send(write, stamped(command, { term, revision, after }), tenure);
+        tenure.settled = tenure.settled.then(() => sent);
+      } else void this.#send(write, command, tenure);
+    }
+  }
+
+  /** Calls shard 0. If that knows a later leader, it checks whether there really is one. */
+  async #reserve(wanted: Pick<Reservation, "term" | "count" | "watermark">): Promise<Grant> {
+    const { shard, clusterId, runtime } = this.#options;
+    const deadline = new Deadline(runtime, BACKGROUND_MS);
+    for (let replacesTerm = 0; !deadline.hasPassed; ) {
+      const reservation = { ...wanted, shard, applied: this.#state().revision, replacesTerm };
+      const response = await this.#home().call("reserve", { clusterId, reservation }, deadline);
+      if (response.type === "granted") return response;
+      await this.#options.port(null).readBarrier(deadline.leftMs);
+      if (this.#term() !== wanted.term) break;
+      replacesTerm = response.term;
+    }
+    throw notLeading();
+  }
+
+  /** Proposes the decisions that aren't on their way yet. @returns the last one's revision, or 0 */
+  #proposeDecisions(tenure: Tenure, decisions: readonly QueuedDecision[]): number {
+    let after = 0;
+    for (const { revision, decision: step } of decisions) {
+      const command = stamped({ type: "shard", step }, { term: tenure.term, revision, after });
+      after = revision;
+      if (revision <= tenure.proposed) continue;
+      tenure.proposed = revision;
+      const proposing = this.#options.port(null).propose(command, BACKGROUND_MS);
+      const ended = proposing.catch(tolerate).then((result) => {
+        if (this.#state().revision < revision) tenure.proposed = 0;
+        if (step.type !== "endGuest" || step.why !== "expired") return;
+        if (result?.type !== "deleted" || result.count === 0) return;
+        this.#options.onLeaseExpired?.({ lease: step.lease, revision, deleted: result.count });
+      });
+      tenure.settled = tenure.settled.then(() => ended);
+    }
+    return after;
+  }
+
+  async #send(write: Write, command: Command, tenure: Tenure): Promise<void> {
+    try {
+      const { writer, deadline, blocked, isPatient } = write;
+      const result = await this.#options.port(writer).propose(command, deadline.leftMs);
+      const isLocked = result.type === "failed" && result.code === "LOCKED";
+      if (!isLocked || (blocked !== null && !isPatient)) return write.resolve(result);
+      // The locks may be gone by now, or be decided already. So the first retry needs no change.
+      const { ledger } = this.#state().settings;
+      const isFree = ledger?.parts.length === 0 || blocked === null;
+      write.blocked = { result, ledger: isFree ? undefined : ledger };
+      this.#blocked.push(write);
+      if (isFree) this.#schedule();
+    } catch (error) {
+      if (command.type === "stamped" && codeOf(error) === "OUTCOME_UNKNOWN")
+        tenure.unknown = Math.max(tenure.unknown, command.stamp.revision);
+      write.reject(error);
+    }
+  }
+
+  /** Closes a revision once the earlier proposals have ended, and then resolves the barriers. */
+  #close(
+    tenure: Tenure,
+    { revision, after }: Pick<Stamp, "revision" | "after">,
+    barriers: readonly Waiter<void>[],
+  ): void {
+    const { term } = tenure;
+    const closing = tenure.settled.then(async () => {
+      const state = this.#state();
+      const isQuiet = state.appliedTerm === term && state.revision >= Math.max(after, tenure.unknown);
+      if (!isQuiet && state.revision < revision) {
+        // An earlier proposal may still be applied. After this entry, its stamp is void.
+        await this.#advance({ term, revision: revision + 1, after });
+        if (this.#state().revision < revision) throw notLeading();
+      }
+      this.closed = Math.max(this.closed, revision);
+      this.#onClosed();
+    });
+    for (const { resolve, reject } of barriers) closing.then(resolve, reject);
+  }
+
+  /**
+   * Writes the store's revision to the log, so that the archive of an idle shard reaches it.
+   * @throws as `barrier`
+   */
+  async logClosed(): Promise<void> {
+    await this.barrier(BACKGROUND_MS);
+    const [term, revision] = [this.#term(), this.closed];
+    if (term !== null && this.#state().revision < revision)
+      await this.#advance({ term, revision: revision + 1, after: 0 });
+  }
+
+  /** Raises the replica's revision to the one before the stamp's, which is left unused. */
+  async #advance(stamp: Stamp): Promise<void> {
+    const command = stamped({ type: "shard", step: { type: "advance" } }, stamp);
+    await this.#options.port(null).propose(command, BACKGROUND_MS).catch(tolerate);
+  }
+}
+
+function stamped(command: Command, stamp: Stamp): Command {
+  if (!isStampable(command)) throw new Error(`a ${command.type} can't have a stamp`);
+  return { type: "stamped", stamp, command };
+}
+
+function notLeading(): ReplicaError {
+  return new ReplicaError("NO_LEADER", "this node doesn't lead its shard");
+}

@@ -1,0 +1,273 @@
+/**
+ * Coordinates a write whose keys are on several shards, with two-phase commit. The other shards
+ * prepare their parts, and one entry on shard 0 commits all of them at one revision. The coordinator
+ * keeps nothing: if it dies, the shards release their parts after a timeout.
+ */
+import {
+  allComparisons,
+  allOperations,
+  type Command,
+  type CommandFailure,
+  type CommandResult,
+  type Growth,
+  type IdempotencyMark,
+  type Interval,
+  isRetriedByProposer,
+  type KeySpan,
+  keyInterval,
+  type Part,
+  type ShardStep,
+  toInterval,
+  toRevision,
+  type Vote,
+  withDeletes,
+} from "../../kv/index.ts";
+import {
+  type ClientIdentity,
+  codeOf,
+  type Deadline,
+  ReplicaError,
+  sleep,
+  tolerate,
+} from "../../replica/index.ts";
+import { freezeMsOf } from "../moves/mover.ts";
+import type { ShardsOptions } from "../ports.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { type Branch, chooseBranch, type SpanningCommand, split } from "./branch.ts";
+import type { ShardedLeases } from "./leases.ts";
+import type { Reads } from "./reads.ts";
+import type { Piece, Topology } from "./topology.ts";
+
+/** How often the time that a part may stay prepared doubles, for writes that take that long. */
+const HOLD_DOUBLINGS_MAX = 5;
+const BACKOFF_MS_MAX = 50;
+
+export interface Router {
+  readonly options: ShardsOptions;
+  readonly topology: Topology;
+  readonly reads: Reads;
+  readonly leases: ShardedLeases;
+}
+
+export interface SpanningRequest {
+  readonly command: SpanningCommand;
+  readonly mark: IdempotencyMark | undefined;
+  readonly writer: ClientIdentity | null;
+  readonly deadline: Deadline;
+}
+
+/** A result, and the shard that has its idempotency record. Null: route the write again. */
+export type Outcome = { readonly result: CommandResult; readonly shard: ShardClient } | null;
+
+type Prepared = { readonly shard: ShardClient } & (
+  | { readonly vote: Vote }
+  | { readonly result: CommandResult }
+);
+
+export class SpanningWrite {
+  readonly #router: Router;
+  readonly #request: SpanningRequest;
+  #conflicts = 0;
+  #holdMs: number;
+
+  constructor(router: Router, request: SpanningRequest) {
+    this.#router = router;
+    this.#request = request;
+    this.#holdMs = freezeMsOf(router.options);
+  }
+
+  /**
+   * Makes one attempt.
+   * @param decide proposes a command that writes nothing, to store its result under the mark
+   * @throws ReplicaError OUTCOME_UNKNOWN only if the commit may have happened
+   */
+  async attempt(decide: (command: Command) => Promise<Outcome>): Promise<Outcome> {
+    const { command, mark } = this.#request;
+    const { topology, reads } = this.#router;
+    const revision = toRevision(await this.#snapshot());
+    const compactRevision = Math.max(...topology.shards.map((one) => one.position.compactRevision));
+    const route = (range: KeySpan) => this.#route(toInterval(range));
+    const branch = await chooseBranch(command, { revision, compactRevision, reads, route });
+    let outcome: Outcome;
+    if (typeof branch === "string") outcome = this.#failure(branch, revision);
+    else if (branch.result.type === "transaction" && branch.writes.length === 0) {
+      const { succeeded } = branch.result;
+      if (mark === undefined) return { result: { ...branch.result, revision }, shard: topology.home };
+      return await decide({ type: "readOnlyTransaction", revision, succeeded });
+    } else outcome = await this.#commit(branch, revision);
+    if (outcome?.result.type !== "failed") return outcome;
+    const { code } = outcome.result;
+    if (code === "WRONG_SHARD") return null;
+    const isFinal = mark !== undefined && code !== "DEMOTED" && !isRetriedByProposer(code);
+    return isFinal ? await decide({ type: "reject", code }) : outcome;
+  }
+
+  /** Returns the revision at which the comparisons are evaluated. */
+  async #snapshot(): Promise<number> {
+    const { command, deadline } = this.#request;
+    const { topology, reads } = this.#router;
+    if (command.type !== "transaction") return topology.revision;
+    const spans = allComparisons(command).map(({ range }) => range);
+    let isPlain = spans.length === 0;
+    for (const one of allOperations(command)) {
+      const needsKey = one.type === "put" && (one.mustExist || one.keepsValue);
+      if (needsKey) spans.push({ start: one.key, end: null });
+      isPlain &&= !needsKey && (one.type === "put" || one.type === "delete");
+    }
+    return isPlain ? topology.revision : await reads.snapshotOf(spans.map(toInterval), deadline);
+  }
+
+  #route(interval: Interval): readonly Piece[] | null {
+    const pieces = this.#router.topology.route(interval);
+    return typeof pieces === "string" ? null : pieces;
+  }
+
+  #failure(code: CommandFailure, revision: number): Outcome {
+    const result = { type: "failed", code, revision: toRevision(revision) } as const;
+    return { result: { ...result, current: toRevision(0) }, shard: this.#router.topology.home };
+  }
+
+  /** Returns each shard's part, in the order of the shards, or null if a key has no owner now. */
+  #partsOf(branch: Branch): ReadonlyMap<ShardClient, Part> | null {
+    const { command, mark } = this.#request;
+    const pieces = split(branch, (range) => this.#route(toInterval(range)));
+    const keeper = mark?.key === undefined ? null : this.#route(keyInterval(mark.key))?.[0]?.shard;
+    if (pieces === null || keeper === undefined) return null;
+    const { shares, keysMax } = pieces;
+    const growthMax = "growthMax" in command ? command.growthMax : undefined;
+    const limits = { keysMax, bytesMax: branch.bytesMax, ...(growthMax && { growthMax }) };
+    const { shards } = this.#router.topology;
+    const used = shards.filter((one) => one.number === 0 || one === keeper || shares.has(one));
+    return new Map(
+      used.map((shard) => {
+        const share = shares.get(shard) ?? { guards: [], writes: [] };
+        return [shard, { ...share, ...limits, ...(mark && shard === keeper && { mark }) }];
+      }),
+    );
+  }
+
+  async #commit(branch: Branch, snapshot: number): Promise<Outcome> {
+    const { topology, options } = this.#router;
+    const { runtime } = options;
+    const parts = this.#partsOf(branch);
+    const own = parts?.get(topology.home);
+    if (parts === null || own === undefined) return null;
+    const others = [...parts].filter(([{ number }]) => number > 0);
+    for (const [shard] of others) if (shard.isDown) throw shard.unavailable();
+    const id = Math.floor(runtime.random() * 2 ** 52);
+    const startedMs = runtime.monotonicMs();
+    let mayHaveCommitted = false;
+    try {
+      const prepared = await this.#prepareAll(others, { id, snapshot });
+      // Report a stored result first, since an earlier attempt's changes can make the others fail.
+      const ended = prepared.filter((one) => "result" in one);
+      let outcome = ended.find(({ result }) => result.type === "repeated") ?? ended[0];
+      if (outcome === undefined) {
+        const votes = prepared.flatMap((one) => ("vote" in one ? one.vote : []));
+        const step = toCommit(branch, { id, snapshot, parts: [own, others], votes });
+        outcome = { result: await this.#decide(step), shard: topology.home };
+        mayHaveCommitted = outcome.result.type !== "failed" && outcome.result.type !== "repeated";
+      }
+      return await this.#afterAttempt(outcome, runtime.monotonicMs() - startedMs);
+    } catch (error) {
+      mayHaveCommitted = codeOf(error) === "OUTCOME_UNKNOWN";
+      throw error;
+    } finally {
+      if (!mayHaveCommitted)
+        for (const [shard] of others) shard.step({ type: "abort", id }).catch(tolerate);
+    }
+  }
+
+  #decide(step: ShardStep): Promise<CommandResult> {
+    const { writer, deadline } = this.#request;
+    const command = { type: "shard", step } as const;
+    return this.#router.topology.home.call("propose", { command, writer }, deadline);
+  }
+
+  /** Turns a conflict with another write into a new attempt. */
+  async #afterAttempt(outcome: NonNullable<Outcome>, tookMs: number): Promise<Outcome> {
+    const { result } = outcome;
+    if (result.type !== "failed" || !["CONFLICT", "LOCKED"].includes(result.code)) return outcome;
+    // A quota's conflict needs a new proposal, which only the caller can build.
+    if (result.code === "CONFLICT" && "growthMax" in this.#request.command) return outcome;
+    this.#conflicts += 1;
+    const holdMsMax = freezeMsOf(this.#router.options) * 2 ** HOLD_DOUBLINGS_MAX;
+    if (tookMs > this.#holdMs) this.#holdMs = Math.min(holdMsMax, Math.ceil(2 * tookMs));
+    return null;
+  }
+
+  /** Waits before the next attempt. @throws ReplicaError DEADLINE_EXCEEDED */
+  async backOff(): Promise<void> {
+    const { runtime } = this.#router.options;
+    if (this.#request.deadline.hasPassed) {
+      const why = "other writes or a move kept the keys busy; nothing was changed";
+      throw new ReplicaError("DEADLINE_EXCEEDED", why);
+    }
+    const waitMs = runtime.random() * Math.min(BACKOFF_MS_MAX, 2 ** this.#conflicts);
+    await sleep(runtime, Math.max(1, waitMs));
+  }
+
+  /**
+   * Prepares the parts. The first attempt asks all shards at once, and doesn't wait for locks. Later
+   * ones wait, shard by shard in the same order as every other coordinator, so none can deadlock.
+   */
+  async #prepareAll(
+    parts: readonly (readonly [ShardClient, Part])[],
+    attempt: { readonly id: number; readonly snapshot: number },
+  ): Promise<readonly Prepared[]> {
+    const { writer, deadline } = this.#request;
+    const waits = this.#conflicts > 0 || parts.length === 1;
+    const prepare = async ([shard, part]: readonly [ShardClient, Part]): Promise<Prepared> => {
+      const puts = part.writes.flatMap(({ write }) =>
+        write.type === "put" && typeof write.lease === "bigint"
+          ? { key: write.key, lease: write.lease }
+          : [],
+      );
+      // A part has no stamp, so the shard must apply the decision to host its leases first.
+      if (puts.length > 0) await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
+      const step = { type: "prepare", ...attempt, holdMs: this.#holdMs, part } as const;
+      const command = { type: "shard", step } as const;
+      const { result, vote } = await shard.call("prepare", { command, writer, waits }, deadline);
+      return vote === null ? { shard, result } : { shard, vote };
+    };
+    if (!waits) return await Promise.all(parts.map(prepare));
+    const prepared: Prepared[] = [];
+    for (const one of parts) {
+      const outcome = await prepare(one);
+      prepared.push(outcome);
+      if ("result" in outcome) break;
+    }
+    return prepared;
+  }
+}
+
+interface Tally {
+  readonly id: number;
+  readonly snapshot: number;
+  readonly parts: readonly [own: Part, others: readonly (readonly [ShardClient, Part])[]];
+  readonly votes: readonly Vote[];
+}
+
+/** Builds the command that commits a write, from the votes of all other shards. */
+function toCommit({ result }: Branch, { id, snapshot, parts, votes }: Tally): ShardStep {
+  const [own, others] = parts;
+  const sum = (count: (vote: Vote) => number): number =>
+    votes.reduce((total, vote) => total + count(vote), 0);
+  const puts = others.flatMap(([, { writes }]) => writes).filter((one) => one.write.type === "put");
+  const growthMax = own.growthMax?.map(
+    ({ prefix, keys, bytes }, at): Growth => ({
+      prefix,
+      keys: keys - sum(({ growth }) => growth[at]?.keys ?? 0),
+      bytes: bytes - sum(({ growth }) => growth[at]?.bytes ?? 0),
+    }),
+  );
+  return {
+    type: "commit",
+    id,
+    snapshot,
+    shards: others.map(([{ number }]) => number),
+    leases: votes.flatMap(({ leases }) => leases),
+    part: growthMax === undefined ? own : { ...own, growthMax },
+    result: withDeletes(result, result.revision, sum(({ changes }) => changes) - puts.length),
+  };
+}
