@@ -4,7 +4,9 @@ import {
   type Command,
   type CommandResult,
   type Condition,
+  isStampable,
   type Move,
+  type Part,
   type ShardMap,
   type ShardStep,
   TIMELINE_ORIGINS,
@@ -54,7 +56,6 @@ const map: ShardMap = {
     phase,
   })),
   prefixes: ["p"],
-  wantedPrefixes: ["w"],
   balances: true,
   retainMs: 2,
   goal: { ...interval, to: 1 },
@@ -69,27 +70,55 @@ const batch = {
   ],
   records: [{ ...mark, atMs: 1, result: { type: "verified", revision } as const }],
 };
+const hosted = { lease, grantRevision: 1 };
+const part: Part = {
+  ...limits,
+  guards: [{ comparison: { range, target: "version", operator: "=", operand: 0 }, holds: false }],
+  writes: [
+    { sub: 1, write: { type: "put", key, value, lease, returnsPrevious: true, mustExist: true } },
+    { sub: 2, write: { type: "delete", range } },
+  ],
+  growthMax: [{ prefix: key, keys: -1, bytes: 2 }],
+  mark,
+};
 const shardSteps: readonly ShardStep[] = [
   ...each<ShardStep>({
     configure: { shard: 1, map },
-    advance: { revision },
+    advance: {},
     forget: { revision },
     begin: { move },
     copy: { move: 1, steps: 2, batch },
     freeze: { move },
     thaw: { revision },
     cancel: { move: 1 },
-    release: { move, copiedRevision: 1, targetRevision: 2, size },
-    adopt: { move: 1, until: 2 },
     discard: { move: 1 },
     purge: { move: 1 },
-    widenLease: { lease, span: interval },
-    endGuest: { lease, grantedAt: 1 },
     pause: {},
     resume: { revision },
-    reset: { expected: "e", ranges: [interval], revision, map, move: 1 },
+    reset: { expected: "e", ranges: [interval], revision, map, move: 1, isOrdered: true },
+    finish: { id: 1, result: { type: "deleted", revision, count: 2 } },
+    host: { leases: [hosted] },
+    endGuest: { ...hosted, why: "expired" },
+    release: { move, size },
+    adopt: { move: 1 },
+    reserve: { shard: 1, term: 2, count: 3, applied: 4, watermark: 5, replacesTerm: 6 },
+    confirm: { shard: 1, revisions: [2, revision] },
+    attach: { shard: 1, leases: [{ lease, prefix: "p" }] },
+    commit: {
+      id: 1,
+      snapshot: 2,
+      shards: [3, 4],
+      leases: [{ ...hosted, deletes: 5, isRequired: true }],
+      part: { ...limits, guards: [], writes: [] },
+      result: { type: "batch", revision, puts: 1, deletes: 2 },
+    },
+    handover: { move, frozenAt: 1, size },
+    prepare: { id: 1, snapshot: 2, holdMs: 3, part },
+    abort: { id: 1 },
+    expire: { watermark: 1 },
   }),
-  ...(["fill", "drain", "gather", "bytes", "requests"] as const).map(
+  { type: "endGuest", ...hosted, why: "revoked" },
+  ...(["fill", "drain", "bytes", "requests"] as const).map(
     (reason): ShardStep => ({ type: "begin", move: { ...move, reason } }),
   ),
 ];
@@ -113,6 +142,7 @@ const archiveSteps: readonly ArchiveStep[] = [
 ];
 
 const conditions = each<Condition>({ none: {}, absent: {}, exists: {}, modRevision: { revision } });
+const stamp = { term: 1, revision, after: 2 };
 const put = { type: "put", key, value } as const;
 
 const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "archive" }>>({
@@ -160,11 +190,13 @@ const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "ar
     next: value,
     values: [{ key, modRevision: revision, value }],
   },
+  stamped: { stamp, command: { type: "shard", step: { type: "advance" } } },
 });
 
 export const SAMPLE_COMMANDS: readonly Command[] = [
   ...commands,
   ...conditions.map((condition): Command => ({ ...put, condition })),
+  ...commands.filter(isStampable).map((command): Command => ({ type: "stamped", stamp, command })),
   ...SAMPLE_IMPORT,
   ...shardSteps.map((step): Command => ({ type: "shard", step })),
   ...archiveSteps.map((step): Command => ({ type: "archive", step })),

@@ -152,6 +152,7 @@ export class ReferenceState {
   ): CommandResult {
     switch (command.type) {
       case "shard":
+      case "stamped":
         throw new Error("this model has one shard");
       case "archive":
         return this.#archive(command);

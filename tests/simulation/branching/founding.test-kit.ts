@@ -53,7 +53,7 @@ export function restoreVolumes(
       ...lineage,
       configuration: { members: [member] },
       revision: toRevision(firstRevision),
-      sharding: chosen && { ...chosen, shardedAt: appliedIndex },
+      sharding: chosen,
     });
     disk.restore({ clusterId, nodeId, incarnation: member.incarnation, name: host }, engine);
     return { shard, host, nodeId, disk };

@@ -39,6 +39,8 @@ function readerWith(page: Promise<ScanResult>): StoredReader {
     leases: () => assert.fail("not used"),
     leasedKeys: () => assert.fail("not used"),
     idempotencyRecords: () => assert.fail("not used"),
+    decisions: () => assert.fail("not used"),
+    preparedPart: () => assert.fail("not used"),
     sizes: () => assert.fail("not used"),
     position: () => assert.fail("not used"),
     idempotencyRecord: () => assert.fail("not used"),
