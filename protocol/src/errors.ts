@@ -238,13 +238,6 @@ const dataErrors = {
       "ETag.",
     action: "Read the key again, then decide whether to write.",
   },
-  CROSS_PARTITION: {
-    status: 400,
-    title: "Request spans several partitions",
-    retryable: false,
-    meaning: "In a sharded store, an atomic request must stay in one partition. Nothing changed.",
-    action: "Put its keys in one partition, or send a batch or range delete with atomic=false.",
-  },
   DUPLICATE_KEY: {
     status: 422,
     title: "Duplicate key",
@@ -474,7 +467,7 @@ const serverErrors = {
     status: 400,
     title: "Invalid prefixes, shard or move",
     retryable: false,
-    meaning: "A prefix or a move would cut a partition, or a shard is unknown. Nothing changed.",
+    meaning: "A prefix is malformed, or a shard is unknown. Nothing changed.",
     action: "Correct what the detail names. `kv shards` lists the prefixes and shards.",
   },
   SHARDING_CONFLICT: {
@@ -490,6 +483,13 @@ const serverErrors = {
     retryable: false,
     meaning: "A second import is running, or the store has had other writes. Nothing was changed.",
     action: "Run one import at a time, into a new store.",
+  },
+  IMPORT_SHARDED: {
+    status: 409,
+    title: "Can't import into a sharded store",
+    retryable: false,
+    meaning: "Only an unsharded store can keep the revisions of an etcd. Nothing changed.",
+    action: "Import into an unsharded store, and add the shards afterwards.",
   },
   IMPORT_INVALID: {
     status: 422,
@@ -542,9 +542,7 @@ const serverErrors = {
     status: 504,
     title: "Outcome unknown",
     retryable: false,
-    meaning:
-      "The write timed out after it was proposed. It may or may not take effect. " +
-      "With atomic=false, the detail may instead report that only some partitions were written.",
+    meaning: "The write timed out after it was proposed. It may or may not take effect.",
     action:
       "Wait until two seconds after the request's timeout, read the key, and write again with " +
       "If-Match (If-None-Match: * if the key doesn't exist).",

@@ -130,8 +130,7 @@ const move = jsonObject({
   from: count("The number of the source shard"),
   to: count("The number of the target shard"),
   reason: Type.Enum(["manual", "fill", "drain", "bytes", "requests"], {
-    description:
-      "Why the range moves. `bytes`, `requests`: balancing",
+    description: "Why the range moves. `bytes`, `requests`: balancing",
   }),
   phase: Type.Enum(["copying", "switching", "purging", "canceling", "finished", "canceled"], {
     description: "The move's phase. Writes to the range wait during `switching`",
@@ -141,7 +140,6 @@ const move = jsonObject({
   startedAt: text("When the move started (RFC 3339)"),
   cancelReason: text("Why the move was canceled. Empty unless it's `canceling` or `canceled`"),
 });
-
 
 const hotspot = Type.Object({
   shard: Type.Integer({ minimum: 0 }),

@@ -172,14 +172,14 @@ test("the metric history continues while the process is out of file descriptors"
 });
 
 test("every sample from a node of a sharded store has a shard label", async () => {
-  const hot = { shard: 1, kind: "hot" } as const;
+  const hot = { shard: 1 };
   const metrics = createMetrics({
     ...makeSources(() => leaderStatus),
     shard: 0,
     sharding: () => ({
       available: [true, false],
       move: { ageMs: 1500, copiedBytes: 10, totalBytes: 40 },
-      hotspots: [hot, hot, { shard: 1, kind: "large" }],
+      hotspots: [hot, hot, { shard: 0 }],
     }),
   });
   metrics.finished({ method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.002 });
@@ -191,8 +191,8 @@ test("every sample from a node of a sharded store has a shard label", async () =
     [
       ['kvcluster_shard_available{target="0",shard="0"}', 1],
       ['kvcluster_shard_available{target="1",shard="0"}', 0],
-      ['kvcluster_shard_hotspots{target="1",kind="hot",shard="0"}', 2],
-      ['kvcluster_shard_hotspots{target="1",kind="large",shard="0"}', 1],
+      ['kvcluster_shard_hotspots{target="1",shard="0"}', 2],
+      ['kvcluster_shard_hotspots{target="0",shard="0"}', 1],
       ['kvcluster_shard_move_age_seconds{shard="0"}', 1.5],
       ['kvcluster_shard_move_copied_bytes{shard="0"}', 10],
       ['kvcluster_shard_move_size_bytes{shard="0"}', 40],

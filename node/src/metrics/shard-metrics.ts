@@ -6,12 +6,7 @@ const REPORTER = "Only the leader of shard 0 reports it.";
 
 function countHotspots({ sharding }: Snapshot): readonly Sample[] {
   const byShard = Map.groupBy(sharding?.hotspots ?? [], ({ shard }) => String(shard));
-  return [...byShard].flatMap(([target, hotspots]) =>
-    Array.from(
-      Map.groupBy(hotspots, ({ kind }) => kind),
-      ([kind, { length }]) => ({ labels: { target, kind }, value: length }),
-    ),
-  );
+  return Array.from(byShard, ([target, { length }]) => ({ labels: { target }, value: length }));
 }
 
 export const shardMetrics: readonly PulledMetric[] = [
@@ -28,10 +23,10 @@ export const shardMetrics: readonly PulledMetric[] = [
     ),
   ),
   labelled(
-    ["target", "kind"],
+    ["target"],
     items(
       "kvcluster_shard_hotspots",
-      `Partitions of the target shard that are too hot or too large to balance. ${REPORTER}`,
+      `Keys that are so busy that they overload the target shard. ${REPORTER}`,
       countHotspots,
     ),
   ),

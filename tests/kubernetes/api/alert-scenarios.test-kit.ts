@@ -236,8 +236,8 @@ const shardScenarios: readonly Scenario[] = [
   { alert: "KVClusterMoveStuck", ill: moving(0, "0+9x20 180x39"), quietAt: 38, firesAt: 42 },
   { alert: "KVClusterMoveStuck", ill: moving(350 * 60, growing(9)), quietAt: 14, firesAt: 17 },
   {
-    alert: "KVClusterPartitionHotspot",
-    ill: { [of("kvcluster_shard_hotspots", "store-0", { target: "1", kind: "hot" })]: steady(1) },
+    alert: "KVClusterHotKey",
+    ill: { [of("kvcluster_shard_hotspots", "store-0", { target: "1" })]: steady(1) },
     quietAt: 29,
     firesAt: 32,
   },

@@ -70,7 +70,7 @@ export class Imports {
     if (!this.#gate.isSharded) return this.#gate.authorize(caller, PERMISSIONS);
     this.#gate.authorizeVerb(caller, "admin");
     const remedy = "import into an unsharded store, and add the shards afterwards";
-    throw new ApiError("CROSS_PARTITION", `a sharded store can't keep revisions: ${remedy}`);
+    throw new ApiError("IMPORT_SHARDED", `a sharded store can't keep revisions: ${remedy}`);
   }
 
   async #sealStep(step: ImportStep): Promise<ImportStep> {

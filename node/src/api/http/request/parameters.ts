@@ -31,11 +31,6 @@ export const revisionParameter: Type.TInteger = Type.Integer({
   description: "Revision to read at. Defaults to the current one",
 });
 
-/** The `atomic` query parameter of batches and range deletes. */
-export const atomicParameter: Type.TBoolean = Type.Boolean({
-  description: "false: may span the partitions of a sharded store, each of which is all or nothing",
-});
-
 /** Returns a read's staleness limit; null if linearizable. @throws ApiError INVALID_PARAMETER */
 export function readStaleLimit(query: QueryOf<StalenessParameters>): StaleLimit | null {
   const maxAgeMs = query.maxStaleness ?? null;

@@ -252,7 +252,7 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
  * (client-limits.test.ts), the balancer (client/) or shards (tests/integration/sharding/).
  */
 const elsewhere: readonly ErrorCode[] = [
-  "CROSS_PARTITION",
+  "IMPORT_SHARDED",
   "SHARD_UNAVAILABLE",
   "SHARDING_CONFLICT",
   "SHARDING_INVALID",

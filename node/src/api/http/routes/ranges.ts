@@ -25,7 +25,6 @@ import {
 import { idempotencyHeaders } from "../request/idempotency.ts";
 import {
   ageHeaders,
-  atomicParameter,
   type ListRange,
   rangeParameters,
   readRange,
@@ -62,7 +61,6 @@ const deleteParameters = {
   start: binary("First key, inclusive"),
   end: binary("Last key, exclusive"),
   all: Type.Boolean({ description: "Deletes every key in the store" }),
-  atomic: atomicParameter,
 };
 type DeleteQuery = QueryOf<typeof deleteParameters>;
 
@@ -188,7 +186,7 @@ async function respondToDeleteRange({
     ...readRangeToDelete(query),
     ...rangeLimitsOf(limits),
   } as const;
-  const { revision, count } = await service.keys.write(caller, write, query.atomic);
+  const { revision, count } = await service.keys.write(caller, write);
   return jsonResponse({ revision, deleted: count }, 200, [headers.revision, String(revision)]);
 }
 

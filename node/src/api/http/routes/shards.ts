@@ -26,7 +26,7 @@ export const shardRoutes: readonly Route[] = [
     access: "admin",
     mutates: false,
     schema: {
-      summary: "Get the partition and the shard of a key",
+      summary: "Get the shard that owns a key",
       querystring: { key: binary("Required. It needn't exist") },
       response: { 200: keyLocationSchema },
     },
@@ -41,7 +41,7 @@ export const shardRoutes: readonly Route[] = [
     access: "admin",
     mutates: true,
     schema: {
-      summary: "Declare the shards and prefixes. The data moves in the background",
+      summary: "Set the shards or the hints for the balancer. The data moves in the background",
       body: shardingRequestSchema,
       response,
     },

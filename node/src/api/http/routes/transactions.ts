@@ -28,7 +28,6 @@ import {
 } from "../../../service/index.ts";
 import { idempotencyHeaders } from "../request/idempotency.ts";
 import { decodeBase64, keyFromJson } from "../request/keys.ts";
-import { atomicParameter } from "../request/parameters.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
 import {
   type Call,
@@ -51,17 +50,15 @@ function decodeOperation(operation: BatchOperation, index: number): PutOperation
   return { type: "put", key, value, ...leaseOfPut(operation.lease, `${where}.lease`) };
 }
 
-async function respondToBatch(
-  call: Call<{ readonly atomic?: boolean }, BatchRequest>,
-): Promise<Response> {
-  const { service, caller, query } = call;
+async function respondToBatch(call: Call<object, BatchRequest>): Promise<Response> {
+  const { service, caller } = call;
   const endsAt = performance.now() + caller.deadlineMs;
   // Decode in time slices, because megabytes at once would block the event loop.
   const operations = await service.scheduler.bodies.map(call.body.operations, decodeOperation);
   const deadlineMs = Math.max(1, endsAt - performance.now());
   const write = { type: "batch", operations } as const;
   const timed = { ...caller, deadlineMs };
-  const { revision, puts, deletes } = await service.keys.write(timed, write, query.atomic);
+  const { revision, puts, deletes } = await service.keys.write(timed, write);
   return jsonResponse({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
 }
 
@@ -211,7 +208,6 @@ export const transactionRoutes: readonly Route[] = [
     mutates: true,
     schema: {
       summary: "Apply many puts and deletes atomically, in one revision",
-      querystring: { atomic: atomicParameter },
       headers: idempotencyHeaders,
       body: batchRequestSchema,
       response: { 200: batchResponseSchema },

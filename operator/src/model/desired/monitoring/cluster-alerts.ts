@@ -342,12 +342,12 @@ export function shardAlerts(cluster: KVCluster): readonly Alert[] {
       description: "It started {{ $value | humanizeDuration }} ago, and no other range can move.",
     },
     {
-      name: "KVClusterPartitionHotspot",
+      name: "KVClusterHotKey",
       severity: "warning",
-      expression: `max by (target, kind) (${of("kvcluster_shard_hotspots")}) > 0`,
+      expression: `max by (target) (${of("kvcluster_shard_hotspots")}) > 0`,
       after: "30m",
-      summary: `A partition on shard {{ $labels.target }} of ${title} is too {{ $labels.kind }}.`,
-      description: "It keeps its shard out of balance, because a partition is never split.",
+      summary: `One key overloads shard {{ $labels.target }} of ${title}.`,
+      description: "The balancer can't spread the requests for a single key over shards.",
     },
   ];
 }
