@@ -14,11 +14,13 @@ export {
 } from "./apply/apply.ts";
 export { hasPrefix } from "./apply/growth.ts";
 export { creatorOf, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply/lease.ts";
+export { locksOf } from "./apply/prepared.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax } from "./apply/range-budget.ts";
+export { changesParticipant, isDeposed, withDeletes } from "./apply/sequencer.ts";
 export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";
-export { holdsFor, satisfies } from "./apply/transaction.ts";
+export { COMPARED_KEYS_MAX, holdsFor, satisfies } from "./apply/transaction.ts";
 export { archiveStateFormat, changesData, settingsAfterTerm, TIMELINE_ORIGINS } from "./archive.ts";
 export { FEATURE_VERSION, FIRST_SETTINGS, isSameKey, settingsAfter } from "./cluster-settings.ts";
 export {
@@ -52,6 +54,16 @@ export {
 } from "./codec/idempotency.ts";
 export { decodeLease, encodeLease } from "./codec/lease.ts";
 export {
+  decodeDecision,
+  decodePart,
+  encodeDecision,
+  encodePart,
+  leaseHostsFormat,
+  queuedDecisionFormat,
+  reservationFormat,
+  voteFormat,
+} from "./codec/ledger.ts";
+export {
   findPackedRecord,
   type PackedRecord,
   writePackedRecord,
@@ -84,6 +96,7 @@ export { transactionBytes } from "./codec/transaction.ts";
 export {
   currentKey,
   currentRange,
+  decisionKey,
   decodeEventKey,
   decodeHistoryKey,
   decodePackedHistoryKey,
@@ -104,6 +117,7 @@ export {
   leasedRange,
   leaseKey,
   packedHistoryKey,
+  partKey,
   prefixEnd,
   RECORDS_PER_BLOCK,
   recordBlockKey,
@@ -118,8 +132,6 @@ export {
   TAG_KEY,
   TAG_LEASE,
   TAG_LEDGER,
-  decisionKey,
-  partKey,
   TAG_META,
   TAG_PACKED_HISTORY,
   TAG_SUPERSEDED_VALUE,
@@ -134,11 +146,11 @@ export { nothingToReencrypt, withValue } from "./reencryption.ts";
 export {
   acceptsWrites,
   firstShardState,
+  isParticipant,
   isSharded,
   isVisibleEvent,
   owns,
   readCeiling,
-  isParticipant,
   SHARDS_MAX,
 } from "./shard/fence.ts";
 export {
@@ -146,7 +158,6 @@ export {
   byStart,
   clip,
   commonPrefix,
-  merged,
   covers,
   encloses,
   findInterval,
@@ -156,12 +167,31 @@ export {
   hull,
   keyInterval,
   LAST,
+  merged,
   overlaps,
   prefixInterval,
   subtract,
   toBound,
   toInterval,
 } from "./shard/intervals.ts";
+export {
+  type Decision,
+  type Guard,
+  KEY_ORDER_SUB,
+  type LeaseHost,
+  type Ledger,
+  ledgerOf,
+  needsStamp,
+  type OrderedWrite,
+  type Part,
+  type PreparedPart,
+  participantOf,
+  type QueuedDecision,
+  type Reservation,
+  type Stamp,
+  unstamped,
+  type Vote,
+} from "./shard/ledger.ts";
 export { partitionOf } from "./shard/partitions.ts";
 export { fingerprintOf, newestMap, type RestoredShards, restoreShards } from "./shard/restore.ts";
 export type {
@@ -231,8 +261,3 @@ export type {
 } from "./types.ts";
 export { LEASE_ID_MAX, NO_LEASE, toRevision } from "./types.ts";
 export { endsBefore, isEmptySpan, nextKey, WriteSet, type Written } from "./write-set.ts";
-export { changesParticipant, isDeposed, withDeletes } from "./apply/sequencer.ts";
-export { COMPARED_KEYS_MAX } from "./apply/transaction.ts";
-export { decodeDecision, decodePart, encodeDecision, encodePart, leaseHostsFormat, queuedDecisionFormat, reservationFormat, voteFormat } from "./codec/ledger.ts";
-export { type Decision, type Guard, KEY_ORDER_SUB, type LeaseHost, type Ledger, ledgerOf, needsStamp, type OrderedWrite, type Part, participantOf, type PreparedPart, type QueuedDecision, type Reservation, type Stamp, unstamped, type Vote } from "./shard/ledger.ts";
-export { locksOf } from "./apply/prepared.ts";

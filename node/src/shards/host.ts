@@ -1,27 +1,45 @@
 /** Executes calls on the local replica, for this node's router and for those of other nodes. */
-import { type CommandResult, type CopiedBatch, isParticipant, type Revision, toRevision, clip, keysRead, overlaps, prefixInterval, type ShardMember } from "../kv/index.ts";
+import {
+  type CommandResult,
+  type CopiedBatch,
+  clip,
+  isParticipant,
+  keysRead,
+  overlaps,
+  prefixInterval,
+  type Revision,
+  type ShardMember,
+  toRevision,
+} from "../kv/index.ts";
 import {
   announcementOf,
   type CurrentRecord,
   codeOf,
   Deadline,
   type EventsResult,
-  type ShardPosition,
   type GetResult,
   ReplicaError,
   type ReplicaPort,
   type ScanRequest,
   type ScanResult,
+  type ShardPosition,
 } from "../replica/index.ts";
 import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
 import { WritePacer } from "./moves/pacer.ts";
+import { readBatch } from "./moves/read-batch.ts";
 import { reserve } from "./ordering/sequencer.ts";
 import { type Proposal, Stamper, takesRevision } from "./ordering/stamper.ts";
-import type { ShardClient } from "./rpc/shard-client.ts";
-import { readBatch } from "./moves/read-batch.ts";
 import type { QuotaUsage, ShardsOptions } from "./ports.ts";
-import { type Handlers, type LocalShard, REPORT_MS, type Report, type RequestOf, type ResponseOf } from "./rpc/calls.ts";
+import {
+  type Handlers,
+  type LocalShard,
+  REPORT_MS,
+  type Report,
+  type RequestOf,
+  type ResponseOf,
+} from "./rpc/calls.ts";
+import type { ShardClient } from "./rpc/shard-client.ts";
 import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
 import { Signal } from "./tasks.ts";
 
@@ -201,7 +219,10 @@ export class Host implements LocalShard {
     return await this.#propose(proposal, deadline.leftMs);
   }
 
-  async #prepare(request: RequestOf<"prepare">, deadlineMs: number): Promise<ResponseOf<"prepare">> {
+  async #prepare(
+    request: RequestOf<"prepare">,
+    deadlineMs: number,
+  ): Promise<ResponseOf<"prepare">> {
     const { command, waits } = request;
     if (command.type !== "shard" || command.step.type !== "prepare")
       throw new Error(`a ${command.type} can't be prepared`);
@@ -241,7 +262,10 @@ export class Host implements LocalShard {
     return isAtEnd ? { ...result, next: { revision: toRevision(closed + 1), sub: 0 } } : result;
   }
 
-  async #readBatch(request: RequestOf<"readBatch">, deadlineMs: number): Promise<CopiedBatch | null> {
+  async #readBatch(
+    request: RequestOf<"readBatch">,
+    deadlineMs: number,
+  ): Promise<CopiedBatch | null> {
     const port = this.#options.port(null);
     const { reader } = this.#options.driver();
     await port.readBarrier(deadlineMs);
@@ -263,8 +287,6 @@ export class Host implements LocalShard {
       this.#scanEnded.notify();
     }
   }
-
-
 
   async #awaitRevision(revision: number): Promise<null> {
     const deadline = new Deadline(this.#options.runtime, REPORT_MS.leader);

@@ -73,7 +73,15 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
     const map = number === 0 ? { ...restored, version } : restored;
     const expected = fingerprintOf(state);
     const isOrdered = !replaced.includes(0) && !replaced.includes(number);
-    const step = { type: "reset", expected, ranges, revision, map, move: version, isOrdered } as const;
+    const step = {
+      type: "reset",
+      expected,
+      ranges,
+      revision,
+      map,
+      move: version,
+      isOrdered,
+    } as const;
     return { shard: number, step };
   });
   const entries = shards.map(({ clusterId, members, phase }) => ({ clusterId, members, phase }));

@@ -14,13 +14,13 @@ import type { Hotspot } from "./balancing/balancer.ts";
 import { Coordinator } from "./balancing/coordinator.ts";
 import { Host } from "./host.ts";
 import { Mover } from "./moves/mover.ts";
-import type { ShardsOptions } from "./ports.ts";
 import { Participant } from "./ordering/participant.ts";
 import { confirmDecisions, hurryDecisions } from "./ordering/sequencer.ts";
-import type { Router } from "./routing/spanning-write.ts";
+import type { ShardsOptions } from "./ports.ts";
 import { ShardedLeases } from "./routing/leases.ts";
 import { Reads } from "./routing/reads.ts";
 import { RoutedReplica, type RoutedRequest } from "./routing/routed-replica.ts";
+import type { Router } from "./routing/spanning-write.ts";
 import { stateOf, Topology } from "./routing/topology.ts";
 import { REPORT_MS, type Report } from "./rpc/calls.ts";
 import { ShardServer } from "./rpc/server.ts";
@@ -31,7 +31,14 @@ import { BACKGROUND_MS, CLOCK_MS, Signal, TICK_MS } from "./tasks.ts";
 /** Summarizes a shard's progress in range moves. A change is reported to other nodes at once. */
 function milestoneOf(state: ShardState): string {
   const { map, frozen, decided, incoming, adopted, garbage, floor, pausedAt } = state;
-  const move = [incoming?.move.id, frozen?.revision, frozen?.settledAt, decided.move, adopted, garbage.length];
+  const move = [
+    incoming?.move.id,
+    frozen?.revision,
+    frozen?.settledAt,
+    decided.move,
+    adopted,
+    garbage.length,
+  ];
   return [map.version, floor, pausedAt, ...move].join();
 }
 
@@ -236,7 +243,6 @@ export class Shards implements Router, OtherShards {
     return this.topology.shards.length === 0 || !this.#others.every(isDone);
   }
 
-
   get #others(): readonly ShardClient[] {
     return this.topology.shards.filter((shard) => shard !== this.topology.own);
   }
@@ -252,7 +258,8 @@ export class Shards implements Router, OtherShards {
   /** Brings an idle shard's log up to the store's revision, once a second. */
   async #followClock(): Promise<boolean> {
     const { state } = this.options.driver().position();
-    if (state.revision !== this.topology.home.position.revision) await this.#host.stamper.logClosed();
+    if (state.revision !== this.topology.home.position.revision)
+      await this.#host.stamper.logClosed();
     await sleep(this.options.runtime, CLOCK_MS);
     return false;
   }

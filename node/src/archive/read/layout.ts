@@ -14,13 +14,13 @@ import {
   type ShardState,
   shardStateFormat,
 } from "../../kv/index.ts";
+import type { StateSummary } from "../../replica/index.ts";
 import { type Catalog, CatalogReader } from "../catalog.ts";
 import { type StateSample, samplePath } from "../names.ts";
 import { DamageError, readObject } from "../objects.ts";
 import { chainsOf, includes, notRestorable } from "../periods.ts";
 import { type Archive, ArchiveError } from "../ports.ts";
 import { type StoreCatalog, shardDirectoryOf } from "../store-catalog.ts";
-import type { StateSummary } from "../../replica/index.ts";
 
 export interface RestoredShard {
   readonly catalog: Catalog;
@@ -35,7 +35,10 @@ export interface LayoutRequest {
   readonly store: StoreCatalog;
   readonly target: RestoreTarget;
   /** Replays a shard's archive up to a target, and returns its state there. */
-  replay(catalog: Catalog, target: RestoreTarget): Promise<Pick<StateSummary, "revision" | "settings">>;
+  replay(
+    catalog: Catalog,
+    target: RestoreTarget,
+  ): Promise<Pick<StateSummary, "revision" | "settings">>;
 }
 
 /** Derives a restore's layout. @returns the shards by number @throws ArchiveError */

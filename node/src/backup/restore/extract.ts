@@ -44,7 +44,7 @@ async function withShards<T>(
     state: createState(reader, `${reader.scratch()}/${at}`),
   }));
   try {
-    for (const { shard, state } of shards) await buildShard(state, shard, selection.target);
+    for (const { shard, state } of shards) await buildShard(state, shard);
     return await use(
       shards.map(({ shard, state }) => ({ ...shard, ...state.built })),
       selection.store.id,

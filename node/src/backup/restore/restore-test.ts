@@ -95,7 +95,7 @@ async function testShards(reader: Reader, store: StoreCatalog): Promise<readonly
   try {
     const tested: TestedShard[] = [];
     for (const shard of await layoutOf(reader, { store, target }, state)) {
-      await buildShard(state, shard, target);
+      await buildShard(state, shard);
       tested.push(await decryptAll(reader, shard, state));
     }
     return tested;

@@ -152,7 +152,7 @@ async function buildPlanned(
       "PLAN_REQUIRED",
       "the number of shards has changed: plan the restore again",
     );
-  await buildShard(state, own, selection.target);
+  await buildShard(state, own);
   if (own.state === undefined) return undefined;
   const source = {
     fields: { timeline: plan.timeline },

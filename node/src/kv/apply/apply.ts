@@ -10,6 +10,7 @@ import { applyArchiveStep, changesData } from "../archive.ts";
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
 import { acceptsWrites, isParticipant, isSharded } from "../shard/fence.ts";
 import { keyInterval, LAST, toBound, toInterval } from "../shard/intervals.ts";
+import { isDecision, needsStamp, type Part } from "../shard/ledger.ts";
 import type { Interval } from "../shard/types.ts";
 import { allComparisons, allOperations, allPuts } from "../transaction-tree.ts";
 import type {
@@ -21,11 +22,11 @@ import type {
   Revision,
   Transaction,
 } from "../types.ts";
+import { toRevision } from "../types.ts";
 import { applyImport, changesIn, isBlockedByImport } from "./import.ts";
 import { applyCheckpoint, applyGrant, applyLeaseEnd } from "./lease.ts";
-import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
-import { isDecision, needsStamp, type Part } from "../shard/ledger.ts";
 import { isLocked } from "./prepared.ts";
+import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
 import { applyShardStep } from "./shard.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
 import { applyTransaction } from "./transaction.ts";
@@ -198,7 +199,8 @@ export function intervalsOf(command: Command): readonly Interval[] {
 export function leasedPuts(
   command: Command,
 ): readonly { readonly key: Uint8Array; readonly lease: bigint }[] {
-  if (command.type === "idempotent" || command.type === "stamped") return leasedPuts(command.command);
+  if (command.type === "idempotent" || command.type === "stamped")
+    return leasedPuts(command.command);
   const single = command.type === "batch" ? command.operations : [command];
   const found = [];
   for (const one of command.type === "transaction" ? allPuts(command) : single) {
@@ -259,7 +261,8 @@ const SCANNING_STEPS: ReadonlySet<string> = new Set([
 /** Whether a command reads key ranges or large values, which can't be fetched in advance. */
 export function readsRange(command: Command): boolean {
   return (
-    ((command.type === "idempotent" || command.type === "stamped") && readsRange(command.command)) ||
+    ((command.type === "idempotent" || command.type === "stamped") &&
+      readsRange(command.command)) ||
     (command.type === "import" && command.step.type === "load") ||
     (command.type === "shard" && SCANNING_STEPS.has(command.step.type)) ||
     command.type === "deleteRange" ||
@@ -276,7 +279,8 @@ export function readsRange(command: Command): boolean {
 export function readsValue(command: Command): boolean {
   return (
     "growthMax" in command ||
-    ((command.type === "idempotent" || command.type === "stamped") && readsValue(command.command)) ||
+    ((command.type === "idempotent" || command.type === "stamped") &&
+      readsValue(command.command)) ||
     (command.type === "shard" && ["copy", "purge"].includes(command.step.type)) ||
     (command.type === "shard" && "part" in command.step && partReadsValue(command.step.part)) ||
     (command.type === "transaction" && keepsValue(command))
@@ -284,7 +288,9 @@ export function readsValue(command: Command): boolean {
 }
 
 function partReadsValue({ growthMax, writes }: Part): boolean {
-  return growthMax !== undefined || writes.some(({ write }) => write.type === "put" && write.keepsValue);
+  return (
+    growthMax !== undefined || writes.some(({ write }) => write.type === "put" && write.keepsValue)
+  );
 }
 
 function keepsValue({ success, failure }: Transaction): boolean {

@@ -21,7 +21,8 @@ export function growsTooMuch(
 ): boolean {
   if (growthMax === undefined) return false;
   return growthOf(view, growthMax, writes).some(
-    ({ keys, bytes }, at) => keys > (growthMax[at]?.keys ?? 0) || bytes > (growthMax[at]?.bytes ?? 0),
+    ({ keys, bytes }, at) =>
+      keys > (growthMax[at]?.keys ?? 0) || bytes > (growthMax[at]?.bytes ?? 0),
   );
 }
 

@@ -4,14 +4,8 @@
  * more keys than one command can delete.
  */
 import { isSharded, owns } from "../shard/fence.ts";
-import {
-  type Decision,
-  type HostedLease,
-  KEY_ORDER_SUB,
-  SUBS_PER_SHARD,
-} from "../shard/ledger.ts";
-import { type Applying, decide } from "./decisions.ts";
 import { hasKey, keyInterval, toBound } from "../shard/intervals.ts";
+import { type Decision, type HostedLease, KEY_ORDER_SUB, SUBS_PER_SHARD } from "../shard/ledger.ts";
 import type {
   Command,
   CommandFailure,
@@ -23,6 +17,7 @@ import type {
   StoredLease,
 } from "../types.ts";
 import { NO_LEASE } from "../types.ts";
+import { type Applying, decide } from "./decisions.ts";
 import { deletionBytesMax } from "./range-budget.ts";
 import { type EffectSink, failed, type LeaseView, nextRevision, type StateView } from "./state.ts";
 

@@ -16,7 +16,7 @@ import {
 import type { Interval } from "../shard/types.ts";
 import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
-import { growthOf, growsTooMuch } from "./growth.ts";
+import { growsTooMuch, growthOf } from "./growth.ts";
 import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
 import { rowsIn } from "./range-budget.ts";
 import { failed, nextRevision, type StateView } from "./state.ts";

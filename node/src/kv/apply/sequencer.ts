@@ -6,8 +6,8 @@ import { commonPrefix } from "../shard/intervals.ts";
 import {
   type Decision,
   type HostedLease,
-  type Reservation,
   participantOf,
+  type Reservation,
   type SequencerStep,
 } from "../shard/ledger.ts";
 import { type ClusterSettings, type CommandResult, type Revision, toRevision } from "../types.ts";

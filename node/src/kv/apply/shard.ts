@@ -15,9 +15,9 @@ import {
   subtract,
   toBound,
 } from "../shard/intervals.ts";
+import { ledgerOf, participantOf } from "../shard/ledger.ts";
 import { fingerprintOf, reassign } from "../shard/restore.ts";
 import type { ShardState, Tenure } from "../shard/types.ts";
-import { ledgerOf, participantOf } from "../shard/ledger.ts";
 import {
   type CommandResult,
   type KvRecord,
@@ -170,7 +170,8 @@ function configure({ view, state }: Context, { shard, map }: Step<"configure">):
   const isSameStore =
     shard < map.shards.length || map.shards[0]?.clusterId === shards[0]?.clusterId;
   if (shard !== state.shard || !isNext || !isSameStore) return null;
-  const idsOf = (one: ShardState["map"]): string => one.shards.map((entry) => entry.clusterId).join();
+  const idsOf = (one: ShardState["map"]): string =>
+    one.shards.map((entry) => entry.clusterId).join();
   return idsOf(map) === idsOf(state.map) ? { map } : { map, regroupedAt: view.revision };
 }
 

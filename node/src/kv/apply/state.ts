@@ -1,8 +1,8 @@
 /** The interfaces through which a command reads and changes the state. mvcc/write/ has both. */
 
 import type { StoredEvent } from "../codec/event.ts";
-import type { ReencryptionView } from "../reencryption.ts";
 import type { EventPosition } from "../engine-layout.ts";
+import type { ReencryptionView } from "../reencryption.ts";
 import type { PreparedPart, QueuedDecision } from "../shard/ledger.ts";
 import type {
   ClusterSettings,

@@ -5,7 +5,7 @@
  * It returns no keys. The node that received the request builds the response from the history
  * (service/kv/transaction-results.ts), so reads cost the other replicas nothing. Pure.
  */
-import { type OrderedWrite } from "../shard/ledger.ts";
+import type { OrderedWrite } from "../shard/ledger.ts";
 import type {
   Command,
   CommandFailure,

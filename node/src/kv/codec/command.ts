@@ -29,8 +29,10 @@ import {
   u64,
   union,
 } from "../../codec/index.ts";
+import { partBytes } from "../apply/prepared.ts";
 import { archiveStepFormat } from "../archive.ts";
 import { checkFeatureVersion } from "../cluster-settings.ts";
+import { unstamped } from "../shard/ledger.ts";
 import type {
   Command,
   CommandHeader,
@@ -46,12 +48,10 @@ import type {
 import { key, leaseOfPut, revision } from "./fields.ts";
 import { markFormat } from "./idempotency.ts";
 import { importStepFormat } from "./import.ts";
+import { shardStepFormat, stampFormat } from "./ledger.ts";
 import { writeU64 } from "./record.ts";
 import { failureFormat } from "./result.ts";
 import { settingsChangeFormat } from "./settings.ts";
-import { shardStepFormat, stampFormat } from "./ledger.ts";
-import { partBytes } from "../apply/prepared.ts";
-import { unstamped } from "../shard/ledger.ts";
 import { transactionBytes, transactionFields } from "./transaction.ts";
 
 const condition = union<Condition>({ none: {}, absent: {}, exists: {}, modRevision: { revision } });

@@ -16,7 +16,13 @@ import {
   unionBy,
 } from "../../codec/index.ts";
 import { allComparisons, allOperations, TRANSACTION_DEPTH_MAX } from "../transaction-tree.ts";
-import type { Comparison, KeySpan, Transaction, TransactionOperation, TransactionPut } from "../types.ts";
+import type {
+  Comparison,
+  KeySpan,
+  Transaction,
+  TransactionOperation,
+  TransactionPut,
+} from "../types.ts";
 import { key, leaseOfPut, revision } from "./fields.ts";
 import { failureFormat } from "./result.ts";
 

@@ -32,8 +32,6 @@ export function isSharded(state: ShardState | undefined): boolean {
   return state !== undefined && (state.shard > 0 || state.map.shards.length > 1);
 }
 
-
-
 /** Whether this shard takes its revisions from shard 0. */
 export function isParticipant(state: ShardState | undefined): boolean {
   return state !== undefined && state.shard > 0;
@@ -52,7 +50,6 @@ export function acceptsWrites(state: ShardState, interval: Interval): boolean {
   if (state.pausedAt > 0) return false;
   return owns(state, interval) && !(state.frozen !== null && overlaps(state.frozen, interval));
 }
-
 
 /** Whether watches see an event. A shard's cleanup of keys that it doesn't own is hidden. */
 export function isVisibleEvent(

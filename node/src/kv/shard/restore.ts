@@ -93,7 +93,6 @@ function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["gar
   ].map(({ start, end, keys, bytes }) => ({ start, end, keys, bytes, move: 0 }));
 }
 
-
 /** Returns the shard map with the highest version from a list that must not be empty. */
 export function newestMap(maps: readonly ShardMap[]): ShardMap {
   return maps.reduce((newest, map) => (map.version > newest.version ? map : newest));

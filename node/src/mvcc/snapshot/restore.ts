@@ -10,13 +10,18 @@ import {
   type ShardState,
   TAG_KEY,
   TAG_LEDGER,
-  tagRange,
   type TimelineOrigin,
+  tagRange,
   valueKey,
 } from "../../kv/index.ts";
 import type { Configuration } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
-import { type Engine, type EngineBatch, type EngineRow, ITERATOR_BATCH_BYTES_MAX } from "../engine.ts";
+import {
+  type Engine,
+  type EngineBatch,
+  type EngineRow,
+  ITERATOR_BATCH_BYTES_MAX,
+} from "../engine.ts";
 import { corrupt, decodeRow } from "../errors.ts";
 import {
   CONFIGURATION_KEY,

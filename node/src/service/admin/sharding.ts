@@ -217,8 +217,6 @@ async function refresh(topology: Topology, shards: Topology["shards"]): Promise<
   return !(await Promise.all(barriers)).includes(null);
 }
 
-
-
 function toText(prefix: string): string {
   return Buffer.from(fromBound(prefix)).toString();
 }

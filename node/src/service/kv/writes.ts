@@ -191,7 +191,10 @@ export function rejectionOf(
     case "IMPORT_INVALID":
       return new ApiError(code, `the changes don't follow from the store's revision ${revision}`);
     case "LOCKED":
-      return new ApiError("OVERLOADED", "other transactions kept the key locked; nothing was changed");
+      return new ApiError(
+        "OVERLOADED",
+        "other transactions kept the key locked; nothing was changed",
+      );
     case "WRONG_SHARD":
       return new ApiError("SHARD_UNAVAILABLE", "the key is on a shard that this node can't reach");
     case "DUPLICATE_KEY":

@@ -16,7 +16,13 @@ import { type Clients, clientKey } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import { decodeOwner, encodeOwner } from "./owner.ts";
 import { PrefixSet } from "./prefix-set.ts";
-import { findDenial, type LeasedKeys, type LeaseUse, locateKeys, NEEDS_ALL_KEYS } from "./rights.ts";
+import {
+  findDenial,
+  type LeasedKeys,
+  type LeaseUse,
+  locateKeys,
+  NEEDS_ALL_KEYS,
+} from "./rights.ts";
 
 /** A lease with its remaining time, and those of its keys that the caller may read. */
 export interface LeaseDetails {

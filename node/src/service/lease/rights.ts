@@ -70,5 +70,4 @@ export async function findDenial(
     : "the lease's creator may not write this key, and could no longer renew the lease";
 }
 
-
 export const NEEDS_ALL_KEYS = 'it needs "write" on all keys of the lease';

@@ -252,6 +252,8 @@ export interface Hotspot {
 export function findHotspots(facts: BalanceFacts): readonly Hotspot[] {
   const requestsMax = limitOf(facts, "requests");
   return facts.surveys.flatMap(({ shard, load }) =>
-    load.filter(({ perSecond }) => perSecond > requestsMax).map(({ start }) => ({ shard, key: start })),
+    load
+      .filter(({ perSecond }) => perSecond > requestsMax)
+      .map(({ start }) => ({ shard, key: start })),
   );
 }

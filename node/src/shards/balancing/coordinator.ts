@@ -45,7 +45,6 @@ export function isSettled(map: ShardMap): boolean {
   return isActive && map.move === null && map.goal === null;
 }
 
-
 function hasFormerHome(shard: ShardClient, home: ShardClient): boolean {
   return (stateOf(shard).map.shards[0] ?? home).clusterId !== home.clusterId;
 }

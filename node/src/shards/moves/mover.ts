@@ -1,5 +1,11 @@
 /** Runs on a shard's leader, and executes that shard's steps in moving keys between shards. */
-import { type CommandResult, type ImportedChange, type Incoming, NO_LEASE, toRevision } from "../../kv/index.ts";
+import {
+  type CommandResult,
+  type ImportedChange,
+  type Incoming,
+  NO_LEASE,
+  toRevision,
+} from "../../kv/index.ts";
 import { sleep } from "../../replica/index.ts";
 import { updateMap } from "../admin.ts";
 import type { ShardsOptions } from "../ports.ts";
@@ -42,7 +48,7 @@ export class Mover {
   }
 
   async stepAsTarget(): Promise<boolean> {
-    const { own, shards } = this.#topology;
+    const { shards } = this.#topology;
     const nowMs = this.#options.runtime.monotonicMs();
     const facts = this.#facts();
     const isFirst = this.#lastFreeze.move !== facts.own.begun;

@@ -23,8 +23,10 @@ import {
 import type { ReplicaPort, StateReader } from "../../replica/index.ts";
 import type { RequestOf } from "../rpc/calls.ts";
 
+type BatchLimit = "eventBytes" | "changedBytes" | "pageBytes" | "pageKeys" | "records";
+
 /** The limits of a move's batch, which is one log entry. Each may be exceeded by one record. */
-export const BATCH = {
+export const BATCH: Readonly<Record<BatchLimit, number>> = {
   eventBytes: 128 * 1024,
   changedBytes: 1024 * 1024,
   pageBytes: 256 * 1024,

@@ -49,7 +49,11 @@ export class Participant {
     await own.sync(deadline);
     const guests = driver().reader.leases(check.next, GUESTS_PER_STEP);
     await home.readBarrier(deadline);
-    const leases = await home.call("getLeases", guests.map(({ id }) => id), deadline);
+    const leases = await home.call(
+      "getLeases",
+      guests.map(({ id }) => id),
+      deadline,
+    );
     const unknown = [];
     const ends = [];
     for (const [at, { id: lease, grantRevision = 0 }] of guests.entries()) {

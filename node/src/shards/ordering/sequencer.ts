@@ -64,7 +64,11 @@ function grant(
     if (applied > 1) options.log.warn({ shard, applied }, "a shard has lost committed changes");
   }
   const due = queued.filter((one) => one.revision <= revision);
-  return { ...granted, decisions: due.slice(0, DECISIONS_MAX), hasMore: due.length > DECISIONS_MAX };
+  return {
+    ...granted,
+    decisions: due.slice(0, DECISIONS_MAX),
+    hasMore: due.length > DECISIONS_MAX,
+  };
 }
 
 /** On the leader of shard 0: asks each shard that has a new decision to fetch it. */

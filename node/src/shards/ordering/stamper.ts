@@ -10,11 +10,11 @@ import {
   type Command,
   type CommandResult,
   isStampable,
-  type Ledger,
   needsStamp,
   type QueuedDecision,
   type Reservation,
   type Stamp,
+  toRevision,
 } from "../../kv/index.ts";
 import {
   type ClientIdentity,
@@ -45,8 +45,8 @@ export interface Proposal {
 interface Write extends Proposal, Waiter<CommandResult> {
   /** Whether it waits for locks until its deadline. Otherwise only for decided parts. */
   readonly isPatient: boolean;
-  /** Set while locks block it: its result, and the ledger that had those locks. */
-  blocked: { readonly result: CommandResult; readonly ledger: Ledger | undefined } | null;
+  /** Set while locks block it: its result, and the locks as `#locks` returned them. */
+  blocked: { readonly result: CommandResult; readonly locks: string } | null;
 }
 
 /** What a leader remembers about its own proposals. */
@@ -126,24 +126,21 @@ export class Stamper {
 
   /** Retries the blocked writes if the locks have changed. Call it after each applied batch. */
   onApplied(): void {
-    const { ledger } = this.#state().settings;
-    if (this.#blocked.some(({ blocked }) => blocked?.ledger !== ledger)) this.#schedule();
+    if (this.#blocked.length === 0) return;
+    const locks = this.#locks();
+    if (this.#blocked.some(({ blocked }) => blocked?.locks !== locks)) this.#schedule();
   }
 
   /** Ends the requests whose deadline has passed, and retries those that a backup has delayed. */
   tick(): void {
     const late = (): ReplicaError =>
       new ReplicaError("SHARD_UNAVAILABLE", "shard 0 is unavailable: it gave no revision in time");
-    const expire = <T extends Waiter<never> & Partial<Write>>(waiters: T[]): void => {
-      if (!waiters.some(({ deadline }) => deadline.hasPassed)) return;
-      for (const one of waiters.splice(0)) {
-        if (!one.deadline.hasPassed) waiters.push(one);
-        else if (one.blocked) one.resolve(one.blocked.result);
-        else one.reject(late());
-      }
-    };
-    for (const writes of [this.#writes, this.#blocked, this.#round?.writes ?? []]) expire(writes);
-    for (const barriers of [this.#barriers, this.#round?.barriers ?? []]) expire(barriers);
+    for (const writes of [this.#writes, this.#blocked, this.#round?.writes ?? []])
+      for (const { blocked, resolve, reject } of takeExpired(writes))
+        if (blocked === null) reject(late());
+        else resolve(blocked.result);
+    for (const barriers of [this.#barriers, this.#round?.barriers ?? []])
+      for (const { reject } of takeExpired(barriers)) reject(late());
     const isDeposed = this.#blocked.length > 0 && this.#term() === null;
     if (this.#writes.length > 0 || isDeposed) this.#schedule();
   }
@@ -156,6 +153,12 @@ export class Stamper {
 
   #state() {
     return this.#options.driver().position().state;
+  }
+
+  /** Returns a value that changes whenever a part is prepared or released. */
+  #locks(): string {
+    const parts = this.#state().settings.ledger?.parts ?? [];
+    return `${parts.length} ${parts.at(-1)?.index ?? 0}`;
   }
 
   /** Returns the term in which this node leads, or null. */
@@ -213,7 +216,7 @@ export class Stamper {
     let { revision } = grant;
     for (const write of writes) {
       const { command, blocked } = write;
-      if (blocked !== null && after === 0 && blocked.ledger === this.#state().settings.ledger) {
+      if (blocked !== null && after === 0 && blocked.locks === this.#locks()) {
         if (write.isPatient) this.#blocked.push(write);
         else write.resolve(blocked.result);
       } else if (takesRevision(command)) {
@@ -252,7 +255,12 @@ export class Stamper {
         if (this.#state().revision < revision) tenure.proposed = 0;
         if (step.type !== "endGuest" || step.why !== "expired") return;
         if (result?.type !== "deleted" || result.count === 0) return;
-        this.#options.onLeaseExpired?.({ lease: step.lease, revision, deleted: result.count });
+        const expired = {
+          lease: step.lease,
+          revision: toRevision(revision),
+          deleted: result.count,
+        };
+        this.#options.onLeaseExpired?.(expired);
       });
       tenure.settled = tenure.settled.then(() => ended);
     }
@@ -266,9 +274,8 @@ export class Stamper {
       const isLocked = result.type === "failed" && result.code === "LOCKED";
       if (!isLocked || (blocked !== null && !isPatient)) return write.resolve(result);
       // The locks may be gone by now, or be decided already. So the first retry needs no change.
-      const { ledger } = this.#state().settings;
-      const isFree = ledger?.parts.length === 0 || blocked === null;
-      write.blocked = { result, ledger: isFree ? undefined : ledger };
+      const isFree = blocked === null || this.#state().settings.ledger?.parts.length === 0;
+      write.blocked = { result, locks: isFree ? "" : this.#locks() };
       this.#blocked.push(write);
       if (isFree) this.#schedule();
     } catch (error) {
@@ -287,7 +294,8 @@ export class Stamper {
     const { term } = tenure;
     const closing = tenure.settled.then(async () => {
       const state = this.#state();
-      const isQuiet = state.appliedTerm === term && state.revision >= Math.max(after, tenure.unknown);
+      const isQuiet =
+        state.appliedTerm === term && state.revision >= Math.max(after, tenure.unknown);
       if (!isQuiet && state.revision < revision) {
         // An earlier proposal may still be applied. After this entry, its stamp is void.
         await this.#advance({ term, revision: revision + 1, after });
@@ -315,6 +323,14 @@ export class Stamper {
     const command = stamped({ type: "shard", step: { type: "advance" } }, stamp);
     await this.#options.port(null).propose(command, BACKGROUND_MS).catch(tolerate);
   }
+}
+
+/** Removes the requests whose deadline has passed from a queue, and returns them. */
+function takeExpired<T extends { readonly deadline: Deadline }>(queue: T[]): T[] {
+  const expired: T[] = [];
+  if (!queue.some(({ deadline }) => deadline.hasPassed)) return expired;
+  for (const one of queue.splice(0)) (one.deadline.hasPassed ? expired : queue).push(one);
+  return expired;
 }
 
 function stamped(command: Command, stamp: Stamp): Command {

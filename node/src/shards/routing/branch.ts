@@ -89,7 +89,9 @@ export async function chooseBranch(
       return "DUPLICATE_KEY";
     for (const one of operations) {
       const range = { start: one.key, end: null };
-      writes.push(one.type === "put" ? { ...one, returnsPrevious: false } : { type: one.type, range });
+      writes.push(
+        one.type === "put" ? { ...one, returnsPrevious: false } : { type: one.type, range },
+      );
     }
     const puts = operations.filter(({ type }) => type === "put").length;
     return { ...NO_LIMITS, guards, writes, result: { type: "batch", revision, puts, deletes: 0 } };
@@ -176,7 +178,13 @@ class Chooser {
     return pieces.map(({ start, end }) => {
       const own = range.end === null ? range : { start: fromBound(start), end: fromBound(end) };
       const count = keys.filter((key) => start <= key && key < end).length;
-      const comparison = { target: "value", range: own, holds: true, keys: count, revision } as const;
+      const comparison = {
+        target: "value",
+        range: own,
+        holds: true,
+        keys: count,
+        revision,
+      } as const;
       return { comparison, holds: true };
     });
   }

@@ -79,7 +79,11 @@ export class ShardedLeases {
    * Makes a shard a host of the leases that these keys will be attached to, if it isn't yet.
    * @returns a revision from which the shard has all of those leases that exist
    */
-  async attach(shard: ShardClient, keys: readonly LeasedKey[], deadline: Deadline): Promise<number> {
+  async attach(
+    shard: ShardClient,
+    keys: readonly LeasedKey[],
+    deadline: Deadline,
+  ): Promise<number> {
     const { home } = this.#topology;
     if (shard.isDown) throw shard.unavailable();
     const wanted = Array.from(prefixesOf(keys), ([lease, prefix]) => ({ lease, prefix }));
@@ -96,7 +100,8 @@ export class ShardedLeases {
       const step = { type: "attach", shard: shard.number, leases } as const;
       const result = await home.step(step, deadline).catch(tolerate);
       if (result?.type === "settings") return result.revision;
-      if (result === null || deadline.hasPassed) throw home.unavailable("it couldn't attach the lease");
+      if (result === null || deadline.hasPassed)
+        throw home.unavailable("it couldn't attach the lease");
       await this.#topology.changed.wait();
     }
     return revision;
@@ -142,7 +147,9 @@ async function ownedKeys(
   const found: string[] = [];
   for (let next: string | undefined = toBound(from); next !== undefined && found.length < max; ) {
     const request = { id, from: fromBound(next), max };
-    const keys: readonly string[] = (await shard.call("leasedKeys", request, deadline)).map(toBound);
+    const keys: readonly string[] = (await shard.call("leasedKeys", request, deadline)).map(
+      toBound,
+    );
     const { owned } = stateOf(shard);
     const isOwned = (key: string): boolean => owned.some((one) => hasKey(one, key));
     found.push(...keys.filter(isOwned));

@@ -1,5 +1,5 @@
 /** Reads keys from whichever shards own them. A read that overlaps with a move is retried. */
-import { tolerate } from "../../replica/index.ts";
+
 import {
   clip,
   fromBound,
@@ -22,6 +22,7 @@ import type {
   StaleLimit,
   StateAge,
 } from "../../replica/index.ts";
+import { tolerate } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { BACKGROUND_MS, READ_MS } from "../tasks.ts";
 import { type Piece, shardsOf, type Topology } from "./topology.ts";

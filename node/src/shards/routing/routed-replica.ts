@@ -130,7 +130,9 @@ export class RoutedReplica implements ReplicaPort {
       const { layout } = this.#topology;
       const read = await closedRead(shard, () => shard.call("getMany", own, deadline));
       // If a range has moved meanwhile, only the first key's owner is checked again.
-      return this.#topology.layout === layout ? read : { ...read, records: read.records.slice(0, 1) };
+      return this.#topology.layout === layout
+        ? read
+        : { ...read, records: read.records.slice(0, 1) };
     });
   }
 
@@ -240,16 +242,25 @@ export class RoutedReplica implements ReplicaPort {
       const shard = pieces[0]?.shard ?? topology.home;
       if (pieces.some((one) => one.shard !== shard)) {
         spanning ??= this.#toSpanning(command, deadline);
-        const outcome = await spanning.attempt((one) => this.#write(marked(command, one), deadline));
-        if (outcome !== null) return outcome;
+        const { report } = topology.home;
+        const outcome = await spanning.attempt((one) =>
+          this.#write(marked(command, one), deadline),
+        );
+        const code = outcome?.result.type === "failed" ? outcome.result.code : "";
+        if (outcome !== null && !this.#isRetried(code, report)) return outcome;
         await spanning.backOff();
         continue;
       }
       const { position, report } = shard;
       const puts = shard.number === 0 ? [] : leasedPuts(command);
       if (puts.length > 0) await this.#router.leases.attach(shard, puts, deadline);
-      const result = await shard.call("propose", { command, writer: this.#request.writer }, deadline);
-      if (result.type !== "failed" || !this.#isRetried(result.code, report)) return { result, shard };
+      const result = await shard.call(
+        "propose",
+        { command, writer: this.#request.writer },
+        deadline,
+      );
+      if (result.type !== "failed" || !this.#isRetried(result.code, report))
+        return { result, shard };
       if (shard.position.stateIndex === position.stateIndex || deadline.hasPassed)
         await topology.awaitOwner(pieces[0]?.start ?? "", deadline);
     }
@@ -257,9 +268,18 @@ export class RoutedReplica implements ReplicaPort {
 
   #toSpanning(whole: Command, deadline: Deadline): SpanningWrite {
     const [command, mark] = whole.type === "idempotent" ? [whole.command, whole.mark] : [whole];
-    if (command.type !== "batch" && command.type !== "deleteRange" && command.type !== "transaction")
+    if (
+      command.type !== "batch" &&
+      command.type !== "deleteRange" &&
+      command.type !== "transaction"
+    )
       throw new Error(`a ${command.type} can't span shards`);
-    return new SpanningWrite(this.#router, { command, mark, writer: this.#request.writer, deadline });
+    return new SpanningWrite(this.#router, {
+      command,
+      mark,
+      writer: this.#request.writer,
+      deadline,
+    });
   }
 
   /** Reads current data. If it spans several shards, all are read at one common revision. */
@@ -279,7 +299,8 @@ export class RoutedReplica implements ReplicaPort {
       const read = await this.#router.reads.atOwners<T | null>(
         this.#intervals,
         deadline,
-        async (pieces) => (shardsOf(pieces).length === 1 ? await readOne(first(pieces).shard) : null),
+        async (pieces) =>
+          shardsOf(pieces).length === 1 ? await readOne(first(pieces).shard) : null,
       );
       const result = read ?? (await atRevision(toRevision(floor || topology.revision)));
       // Retry if the revision chosen for reading all shards was compacted in the meantime.

@@ -92,7 +92,8 @@ export class SpanningWrite {
     if (typeof branch === "string") outcome = this.#failure(branch, revision);
     else if (branch.result.type === "transaction" && branch.writes.length === 0) {
       const { succeeded } = branch.result;
-      if (mark === undefined) return { result: { ...branch.result, revision }, shard: topology.home };
+      if (mark === undefined)
+        return { result: { ...branch.result, revision }, shard: topology.home };
       return await decide({ type: "readOnlyTransaction", revision, succeeded });
     } else outcome = await this.#commit(branch, revision);
     if (outcome?.result.type !== "failed") return outcome;
@@ -224,7 +225,8 @@ export class SpanningWrite {
           : [],
       );
       // A part has no stamp, so the shard must apply the decision to host its leases first.
-      if (puts.length > 0) await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
+      if (puts.length > 0)
+        await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
       const step = { type: "prepare", ...attempt, holdMs: this.#holdMs, part } as const;
       const command = { type: "shard", step } as const;
       const { result, vote } = await shard.call("prepare", { command, writer, waits }, deadline);

@@ -43,10 +43,8 @@ import {
   type QueuedDecision,
   queuedDecisionFormat,
   type Reservation,
-  reservationFormat,
-  type Vote,
-  voteFormat,
   type Revision,
+  reservationFormat,
   resultFormat,
   revisionFormat as revision,
   type SealingKey,
@@ -54,6 +52,8 @@ import {
   type Size,
   sealingKeyFormat as sealingKey,
   shardStateFormat,
+  type Vote,
+  voteFormat,
 } from "../../kv/index.ts";
 import type {
   Announcement,

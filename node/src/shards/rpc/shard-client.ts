@@ -18,11 +18,11 @@ import type { ShardsOptions } from "../ports.ts";
 import { BACKGROUND_MS, Signal, TICK_MS } from "../tasks.ts";
 import {
   type Handlers,
-  type LocalShard,
-  ORDERED,
   isChange,
+  type LocalShard,
   type Method,
   NEED_LEADER,
+  ORDERED,
   RETRY,
   type Report,
   type RequestOf,
@@ -132,7 +132,8 @@ export class ShardClient {
     for (const [name, member] of wanted) {
       const link = new Link({ ...member, clusterId: this.clusterId }, this.#setup, {
         // A node of shard 0 needs no other member, because its replica forwards to the leader.
-        onPosition: (position) => (this.number > 0 || !this.#options.local) && this.#observe(position),
+        onPosition: (position) =>
+          (this.number > 0 || !this.#options.local) && this.#observe(position),
         onStatus: () => this.#choose(),
       });
       this.#links.set(name, link);

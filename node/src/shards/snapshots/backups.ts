@@ -30,7 +30,6 @@ export interface StoreSnapshot {
   readonly parts: readonly Pick<RemoteSnapshot, "next" | "close">[];
 }
 
-
 export class Backups {
   readonly #options: ShardsOptions;
   readonly #topology: Topology;
@@ -111,12 +110,17 @@ export class Backups {
   }
 
   /** Opens a snapshot on each shard, and adds it to `parts` for the caller to close. */
-  async #open(revision: number, parts: RemoteSnapshot[], deadline: Deadline): Promise<StoreSnapshot> {
+  async #open(
+    revision: number,
+    parts: RemoteSnapshot[],
+    deadline: Deadline,
+  ): Promise<StoreSnapshot> {
     const { shards, home } = this.#topology;
     // Wait for the writes that had their revisions before the pause, and for the decisions.
     await Promise.all(shards.map((shard) => shard.sync(deadline)));
     const states = shards.map(stateOf);
-    for (const shard of shards) parts.push(new RemoteSnapshot(this.#options.runtime, shard, revision));
+    for (const shard of shards)
+      parts.push(new RemoteSnapshot(this.#options.runtime, shard, revision));
     const opened = await Promise.all(parts.map((part) => part.open(deadline)));
     return { ...first(opened), clusterId: home.clusterId, revision, states, parts };
   }

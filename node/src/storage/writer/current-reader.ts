@@ -3,12 +3,14 @@
  * on the old state before it is closed. Read errors are reported, so that a node that can't read
  * its state stops serving.
  */
-import { type PreparedPart, type QueuedDecision } from "../../kv/index.ts";
+
 import type {
   EventPosition,
   IdempotencyRecord,
   KeyRange,
   KvRecord,
+  PreparedPart,
+  QueuedDecision,
   Revision,
 } from "../../kv/index.ts";
 import { StorageError, type StoredReader } from "../../mvcc/index.ts";
