@@ -62,7 +62,7 @@ function status(_: StatusRequest, call: Call): StatusResponse {
 }
 
 async function listMembers(request: MemberListRequest, call: Call): Promise<MemberListResponse> {
-  if (request.linearizable) await call.service.gate.newestPositionFor(callerOf(call));
+  if (request.linearizable) await call.service.gate.confirmMembers(callerOf(call));
   const members = await call.service.etcdMembers.list(callerOf(call));
   return {
     header: headerOf(call),

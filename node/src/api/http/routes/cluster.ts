@@ -119,7 +119,7 @@ export const clusterRoutes: readonly Route[] = [
       response: { 200: clusterStatusSchema },
     },
     handler: async ({ caller, service, query }) => {
-      if (query.linearizable === true) await service.gate.newestPositionFor(caller);
+      if (query.linearizable === true) await service.gate.confirmMembers(caller);
       return jsonResponse(service.cluster.status(caller));
     },
   }),
