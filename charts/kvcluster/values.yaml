@@ -3,5 +3,5 @@ name: ""
 labels: {}
 annotations: {}
 # As in the resource: `kubectl explain kvcluster.spec`. Empty: three nodes with 10 Gi each.
-# To spread the keys over several shards: `sharding: { shards: 3, prefixes: [users/] }`.
+# To spread the keys over several shards: `sharding: { shards: 3 }`.
 spec: {}

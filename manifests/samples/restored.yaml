@@ -11,7 +11,7 @@ spec:
   encryption:
     secretName: store-keyring
   # The backup of a sharded store also needs this field.
-  # sharding: { shards: 3, prefixes: [app/users/] }
+  # sharding: { shards: 3 }
   bootstrap:
     restore:
       persistentVolumeClaim:

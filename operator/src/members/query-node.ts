@@ -10,8 +10,8 @@ const ROUND_TIMEOUT_MS = 1_500;
 const SHARDS_TIMEOUT_MS = 5_000;
 
 export interface QueryOptions {
-  /** Which nodes are asked for the shard map, in addition to their status. */
-  readonly shardsFrom?: "none" | "leader" | "all";
+  /** Whether the leader is also queried for the shard map. */
+  readonly withShards?: boolean;
   /** Whether the leader is also queried for the backup status. */
   readonly withBackup?: boolean;
 }
@@ -19,7 +19,7 @@ export interface QueryOptions {
 export async function queryNode(
   pod: string,
   client: KVStoreClient,
-  { shardsFrom = "none", withBackup = false }: QueryOptions = {},
+  { withShards = false, withBackup = false }: QueryOptions = {},
 ): Promise<NodeView> {
   let readiness: Readiness;
   try {
@@ -31,8 +31,7 @@ export async function queryNode(
     // Treat the pod as unreachable if another node responds, since pod IP addresses are reused.
     return { pod, type: "unreachable", why: `node "${readiness.node}" responds at its address` };
   }
-  const hasMap =
-    readiness.leader !== null && (shardsFrom === "all" || shardsFrom === readiness.role);
+  const hasMap = withShards && readiness.role === "leader" && readiness.leader !== null;
   // Only the cluster status is needed to manage members, so the other queries may fail.
   const [status, own, shards, backup] = await Promise.all([
     queryStatus(readiness, client),

@@ -41,14 +41,11 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
 
   async queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]> {
     const clients = this.#connections.open(cluster, access);
-    // During a sharding dry run, ask every node, as each reports only its own clients.
-    const isDryRun = cluster.status?.sharding?.dryRun !== undefined;
-    const from = isDryRun ? "all" : hasSharding(cluster) ? "leader" : "none";
     const { backup, encryption, shardOf } = cluster.spec;
     // Query the backup status if backups are on, or if old encryption keys are to be deleted.
     const withBackup =
       shardOf === undefined && (backup ?? encryption.deleteOldKeysAfter) !== undefined;
-    const options = { shardsFrom: from, withBackup } as const;
+    const options = { withShards: hasSharding(cluster), withBackup };
     return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client, options)));
   }
 

@@ -87,8 +87,7 @@ export class SimShardMap {
     const usage = { keys: 1, bytes: 1, requestsPerSecond: 0 };
     return {
       ...map,
-      ...{ dryRun: [], pendingPrefixes: null, requested: null, hotspots: [] },
-      ...{ move: null, lastMove: null },
+      ...{ requested: null, hotspots: [], move: null, lastMove: null },
       confirmed: isSetUp && !isStale && this.#isUp(0),
       settled: entries.every(({ phase }) => phase === "active"),
       shards: entries.map(({ emptySince: _, ...entry }, number) => ({
@@ -104,7 +103,7 @@ export class SimShardMap {
   /** Simulates `PUT /v1/shards`. */
   request(request: ShardingRequest): void {
     const { random, now, shards } = this.#home;
-    for (const shard of shards.slice(1, request.shards.length + 1)) {
+    for (const shard of shards.slice(1, (request.shards?.length ?? 0) + 1)) {
       const { members = [] } = shard.findCluster()?.status ?? {};
       const healthy = members.filter(
         ({ health, role }) => health === "healthy" && role !== "learner",
@@ -124,6 +123,7 @@ export class SimShardMap {
   #configure(request: ShardingRequest): string | null {
     const { now, store, shards: worlds } = this.#home;
     if (!this.#isUp(0) || this.salvaged !== null) return "shard 0 is down";
+    if (request.shards === undefined) throw new Violation("a request doesn't list the shards");
     const known = this.current.shards.length > 1 ? this.current.shards : [];
     const addresses = [activeEntry(store.clusterId ?? ""), ...request.shards];
     for (const [number, { clusterId }] of addresses.entries()) {

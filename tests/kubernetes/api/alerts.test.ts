@@ -160,7 +160,7 @@ test("no alert fires for a healthy store, a single node, a rolling update, or 1 
 });
 
 function sharded(...states: readonly ("Active" | "Starting" | "Removing")[]): DesiredInputs {
-  const inputs = inputsWith({ backup, sharding: { shards: states.length, prefixes: [""] } });
+  const inputs = inputsWith({ backup, sharding: { shards: states.length } });
   const shards = states.map((state, number) => ({ number, state, name: "", available: true }));
   const status = { sharding: { ready: "", mapVersion: 1, shards } };
   return { ...inputs, cluster: { ...inputs.cluster, status } };

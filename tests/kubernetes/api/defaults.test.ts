@@ -77,6 +77,7 @@ test("the operator fills in the same defaults as the API server", async () => {
     fullSpec,
     ...whole.map((name) => put(fullSpec, [name], undefined)),
     ...whole.filter((name) => isJsonObject(fullSpec[name])).map((name) => ({ [name]: {} })),
+    { sharding: { shards: 3 } },
     { sharding: { prefixes: [""] } },
     { storage: { retention: {} } },
     { storage: { retention: { whenScaled: "Retain" } }, raft: { heartbeatIntervalMs: 60 } },

@@ -61,7 +61,6 @@ const status = {
     mapVersion: 7,
     shards: [{ number: 0, name: "shown", state: "Active", available: true, size: "9Mi" }],
     move: { from: 0, to: 1, phase: "copying", percent: 40, summary: "0->1 40%" },
-    dryRun: { prefixes: [""], clients: [] },
     unrestored: [1],
   },
   backup: { timeline: "5f0c", periods: [], keysNeeded: ["k1"] },

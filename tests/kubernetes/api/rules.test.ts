@@ -101,10 +101,7 @@ const volume = ["podTemplate", "volumes", 0] as const;
 const prefixes = ["sharding", "prefixes"] as const;
 
 const cases: readonly Case[] = [
-  [["sharding"], { shards: 3 }, "prefixes needs an entry"],
   [prefixes, ["users"], "must end with '/'", [...prefixes, 0]],
-  [prefixes, ["a/", "a/b/c/"], "a prefix within another would cut a partition"],
-  [prefixes, ["", "/registry/"], "a prefix within another would cut a partition"],
   ...nameCases([...backup, "persistentVolumeClaim", "claimName"]),
   [[...backup, "persistentVolumeClaim", "path"], "/a", "must be a path within the volume"],
   [[...backup, "persistentVolumeClaim", "path"], "../a", "must be a path within the volume"],
@@ -276,7 +273,9 @@ test("the CRD accepts unusual but valid spec values, such as a size of 0.25Gi or
     [[...policy, "claims", "issuer"], "client-certificate"],
     [["replicas"], 4],
     [prefixes, ["", "/", "/registry/", "ü/", "ü/ö/"]],
-    [prefixes, ["a/b/c/", "a/d/"]],
+    [["sharding"], { shards: 3 }],
+    [prefixes, []],
+    [prefixes, ["a/", "a/b/c/"]],
     // The most and longest prefixes allowed, which is the costliest input for the CEL rules.
     [prefixes, Array.from({ length: 32 }, (_, i) => `${i}/`.padStart(128, "a"))],
     [["tls"], { mode: "CertManager", issuerRef: { name: "company" } }],
@@ -356,7 +355,7 @@ test("a shard's KVCluster must be named <parent>-s<number>, and its parent and n
   assert.equal((await server().create(shardSpec, "store-s1")).type, "accepted");
   const edits: readonly (readonly [JsonObject, string, string])[] = [
     [{ shardOf: null }, "spec", "shardOf can't be added or removed"],
-    [{ sharding: { prefixes: [""] } }, "spec", "a shard can't have shards"],
+    [{ sharding: { shards: 3 } }, "spec", "a shard can't have shards"],
     [{ shardOf: { number: 2 } }, "spec.shardOf", "name and number are immutable"],
     [{ shardOf: { name: "Upper" } }, "spec.shardOf.name", "must be the name of an object"],
   ];

@@ -37,7 +37,6 @@ for (const [i, helm] of helms.entries()) {
         ...["upgrade", "--install", `sharded-${i}`, clusterChart, "-n", server().namespace],
         ...["--reuse-values", "--set", `spec.paused=true,${values}`],
       ]);
-    assert.match(await upgrade("spec.sharding.prefixes={users/}"), /sharding is a dry run/);
     assert.match(await upgrade("spec.sharding.shards=3"), /has 3 shards/);
     const shard = "spec.shardOf.name=a,spec.shardOf.uid=b,spec.shardOf.number=1";
     await assert.rejects(upgrade(shard), /Only the operator sets spec.shardOf/);

@@ -11,7 +11,7 @@ import { mustRun } from "../harness/kube.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import { Store } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
-import { SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
+import { LOAD_HINT, SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
 
 /** The IP address at which pods of the local test cluster reach this machine. */
 const HOST = "10.66.0.1";
@@ -41,7 +41,7 @@ function manifest(shards: number, archive?: object): object {
   const access = { credentialsSecret: "bucket", caConfigMap: "bucket" };
   return {
     ...SHARDED_SPEC,
-    ...(shards > 1 && { ...sharding(shards), replicas: 1 }),
+    ...(shards > 1 && { ...sharding(shards, LOAD_HINT), replicas: 1 }),
     backup: { s3: { ...bucket, ...access }, recoveryKeys: [recoveryKey.recipient] },
     ...(archive && { bootstrap: { restore: { archive } } }),
   };

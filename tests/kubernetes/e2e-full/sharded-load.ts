@@ -1,6 +1,6 @@
 /**
  * Runs in a pod beside a sharded store, and uses only its Service: writers that never retry, one
- * watch of all their keys, and a contested lock. Each letter below `load/` is a partition.
+ * watch of all their keys, and a contested lock. Its keys are below `load/a/` to `load/z/`.
  *
  *   GET /          the counts and failures so far
  *   GET /start     starts the clients
@@ -9,7 +9,7 @@
  *   GET /lost      the acknowledged keys that are missing or changed
  *   GET /writes    the writers' acknowledged writes, with their times
  *   GET /hashes    the hash of each stored value, without the lock
- *   GET /delete    deletes each partition with a range delete
+ *   GET /delete    deletes all keys with one range delete
  *   GET /backup    the response of `GET /v1/backup`
  *   GET /shards    the response of `GET /v1/shards`
  */
@@ -66,8 +66,6 @@ class Clients {
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#running;
-    // List before the final put. That aligns the shards' revisions, so the watch gets it last.
-    await client.list({ prefix: "load/", pageSize: 1 }).next();
     await client.put(LAST_KEY, "");
     await this.#watching;
     const missed = this.#written.filter((key) => !this.#watched.has(key));
@@ -163,11 +161,6 @@ async function findLost(): Promise<readonly string[]> {
   return [...acknowledged.keys()].filter((key) => hashes[key] !== acknowledged.get(key));
 }
 
-async function deleteAll(): Promise<void> {
-  for (const letter of "abcdefghijklmnopqrstuvwxyz")
-    await client.deleteRange({ prefix: `load/${letter}/` });
-}
-
 let clients: Clients | null = null;
 
 serveProgram(async (path) => {
@@ -175,13 +168,12 @@ serveProgram(async (path) => {
   if (path === "/backup") return await client.admin.backupStatus();
   if (path === "/writes") return writes;
   if (path === "/hashes") return await readHashes();
-  if (path === "/delete") await deleteAll();
+  if (path === "/delete") await client.deleteRange({ prefix: "load/" });
   if (path === "/lost") return await findLost();
   if (path.startsWith("/fill/")) await fill(Number(path.slice("/fill/".length)));
   if (path === "/stop") await clients?.stop();
   if (path === "/start") {
     const { revision } = await client.put(LAST_KEY, "");
-    await client.list({ prefix: "load/", pageSize: 1 }).next();
     clients = new Clients(revision);
   }
   return clients?.report ?? {};

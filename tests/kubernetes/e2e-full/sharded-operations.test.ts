@@ -9,7 +9,7 @@ import { mustRun } from "../harness/kube.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import { describeStatus } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
-import { SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
+import { LOAD_HINT, SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
 
 const pluginDirectory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
 const plugin = join(pluginDirectory, "kubectl-kv");
@@ -22,7 +22,7 @@ const patience = { withinMs: 180_000 };
 let store: ShardedStore;
 const stage = setStage("shards", {
   prepare: async (it) => {
-    store = await ShardedStore.create(it, { replicas: 1, ...sharding(1) });
+    store = await ShardedStore.create(it, { replicas: 1, ...sharding(1, LOAD_HINT) });
   },
 });
 
@@ -35,22 +35,13 @@ async function podUids(): Promise<readonly string[]> {
   return (await store.pods()).map(({ metadata }) => metadata.uid).sort();
 }
 
-test(
-  "the sharding dry run lists, in the status, a client whose requests would fail once the store is sharded",
-  options,
-  async () => {
-    const shell = await stage().startShell(store.parent, "shell");
-    const deleteAll = () => shell.curl("-X DELETE", "/v1/kv?prefix=load/");
-    assert.equal((await deleteAll()).status, 200);
-    const listed = async () =>
-      (await store.parent.status()).sharding?.dryRun?.clients[0] ?? new NotYet("no client");
-    assert.match((await becomes("it's listed", listed, patience)).subject, /:load$/);
-
-    await store.reshard(3);
-    assert.match((await deleteAll()).body, /CROSS_PARTITION/);
-    assert.match(await store.kubectl("get", "kvc", "store"), /SHARDS.*\n.* 3\/3 /);
-  },
-);
+test("one range delete removes the keys of all three shards", options, async () => {
+  await store.reshard(3);
+  assert.match(await store.kubectl("get", "kvc", "store"), /SHARDS.*\n.* 3\/3 /);
+  for (const letter of "amz") await kv("put", "store", `load/${letter}/deleted`, letter);
+  await store.ask("/delete");
+  assert.deepEqual(await store.ask("/hashes"), {});
+});
 
 test("editing or deleting the child KVCluster of a shard restarts no pod", options, async () => {
   const before = await podUids();
@@ -92,25 +83,32 @@ test(
 );
 
 for (const [number, name] of ["store", "store-s1"].entries()) {
-  test(`shard ${number} recovers its quorum while the others serve`, options, async () => {
-    const shard = stage().store(name);
-    const others = await stage().store("store-s2").uids();
-    await store.kubectl("delete", "pvc", "--wait=false", `data-${name}-0`, `data-${name}-1`);
-    await store.kubectl("delete", "pod", "-l", shard.selector, "--force", "--grace-period=0");
-    const remedy = new RegExp(`Available=False.*shard ${number}.*kubectl kv recover ${name} `);
-    const isNamed = async (): Promise<true | NotYet> => {
-      const status = describeStatus(await store.parent.status());
-      return remedy.test(status) || new NotYet(status);
-    };
-    await becomes("the parent names the remedy", isNamed, patience);
-    await kv("put", "store", "load/y/meanwhile", name);
+  const others = number === 0 ? "reject writes" : "serve";
+  test(
+    `shard ${number} recovers its quorum, and the others ${others} meanwhile`,
+    options,
+    async () => {
+      const shard = stage().store(name);
+      const uids = await stage().store("store-s2").uids();
+      await store.kubectl("delete", "pvc", "--wait=false", `data-${name}-0`, `data-${name}-1`);
+      await store.kubectl("delete", "pod", "-l", shard.selector, "--force", "--grace-period=0");
+      const remedy = new RegExp(`Available=False.*shard ${number}.*kubectl kv recover ${name} `);
+      const isNamed = async (): Promise<true | NotYet> => {
+        const status = describeStatus(await store.parent.status());
+        return remedy.test(status) || new NotYet(status);
+      };
+      await becomes("the parent names the remedy", isNamed, patience);
+      const putOnShard2 = (): Promise<string> => kv("put", "store", "load/y/meanwhile", name);
+      await (number === 0 ? assert.rejects(putOnShard2, /shard 0/) : putOnShard2());
 
-    await kv("recover", name, "--yes");
-    await store.isReady();
-    await store.assertNothingLost();
-    assert.match(await kv("get", "store", "load/y/meanwhile"), new RegExp(name));
-    assert.deepEqual(await stage().store("store-s2").uids(), others);
-  });
+      await kv("recover", name, "--yes");
+      await store.isReady();
+      await store.assertNothingLost();
+      if (number === 0) await putOnShard2();
+      assert.match(await kv("get", "store", "load/y/meanwhile"), new RegExp(name));
+      assert.deepEqual(await stage().store("store-s2").uids(), uids);
+    },
+  );
 }
 
 test(

@@ -24,8 +24,11 @@ export const SHARDED_SPEC: Readonly<Record<string, unknown>> = {
   resources: { requests: { cpu: "50m", memory: "128Mi" } },
 };
 
-export function sharding(shards: number): { readonly sharding: object } {
-  return { sharding: { shards, prefixes: ["load/"], retainSeconds: 10 } };
+/** The hint that spreads the load's keys over the shards of a store that starts empty. */
+export const LOAD_HINT: object = { prefixes: ["load/"] };
+
+export function sharding(shards: number, more: object = {}): { readonly sharding: object } {
+  return { sharding: { shards, retainSeconds: 10, ...more } };
 }
 
 export class ShardedStore {

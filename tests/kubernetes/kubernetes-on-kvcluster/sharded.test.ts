@@ -9,8 +9,7 @@ import { ShardedStore } from "../../integration/harness/sharded-store.test-kit.t
 import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 import { Random } from "../../simulation/random.test-kit.ts";
 
-const PREFIXES = ["/registry/", "/registry/configmaps/"];
-/** The resources and namespaces to write to. Only ConfigMaps are partitioned by namespace. */
+/** The resources and namespaces to write to. */
 const WRITERS = [
   ["configmaps", "default"],
   ["configmaps", "kube-public"],
@@ -75,7 +74,7 @@ async function write(
 test("Kubernetes' caches neither relist nor serve a stale list while resources move", (t) =>
   store.check(async () => {
     await store.form();
-    await store.configure(3, { prefixes: PREFIXES });
+    await store.configure(3);
     const { certificateFile: certFile = "", keyFile = "" } = tls as Record<string, string>;
     const endpoints = store.nodes.map(({ etcdAddress }) => etcdAddress);
     const setup = { endpoints, storeCaFile: caFile, certFile, keyFile, caFile };

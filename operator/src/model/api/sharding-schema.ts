@@ -3,8 +3,6 @@ import Type from "typebox";
 import { SHARDS_MAX } from "../names.ts";
 import { checked, count, flag, list, objectName, oneOf, string, text, whole } from "./fields.ts";
 
-export const DRY_RUN_CLIENTS_MAX = 32;
-
 const prefix = text("A prefix, such as `users/`.", {
   min: 0,
   max: 128,
@@ -18,29 +16,20 @@ const prefix = text("A prefix, such as `users/`.", {
 
 export const shardingSchema = Type.Object(
   {
-    shards: whole(
-      "Number of shards, each with `replicas` nodes. A change moves the data. 1 is a dry run: " +
-        "`status.sharding.dryRun` lists the clients that more shards would reject.",
-      { min: 1, max: SHARDS_MAX, default: 1 },
-    ),
-    prefixes: list(prefix, {
-      description:
-        "Each directory or key directly below one of these is a partition. A transaction must " +
-        "stay within one partition. All other keys stay on shard 0.",
-      max: 32,
-      default: [],
-      unique: "value",
-      rules: [
-        {
-          rule:
-            "self.all(p, size(p) == 0 || !self.exists(q, p != q && p.startsWith(q)) || " +
-            "p.substring(0, p.substring(0, size(p) - 1).lastIndexOf('/') + 1) in self)",
-          message:
-            "a prefix within another would cut a partition: also name each directory in " +
-            "between, such as a/b/ for a/ and a/b/c/",
-        },
-      ],
+    shards: whole("Number of shards, each with `replicas` nodes. A change moves the data.", {
+      min: 1,
+      max: SHARDS_MAX,
+      default: 1,
     }),
+    prefixes: Type.Optional(
+      list(prefix, {
+        description:
+          "Hints: the balancer keeps each directory directly below them on one shard if it can. " +
+          "If omitted, the store keeps its current hints, which `kv shards` can set.",
+        max: 32,
+        unique: "value",
+      }),
+    ),
     balance: flag("Whether ranges move by themselves to even out size and load.", true),
     retainSeconds: whole(
       "How long a drained shard serves its history before it is deleted. Seconds.",
@@ -51,13 +40,6 @@ export const shardingSchema = Type.Object(
     description:
       "Spreads the keys over several Raft groups behind the same Service. Adding this field " +
       "rolls the pods. Removing it moves all data to shard 0 first.",
-    // Validate `prefixes` on its parent object, as a rule on the list would reject its default.
-    ...checked([
-      {
-        rule: "size(self.prefixes) > 0",
-        message: 'prefixes needs an entry, such as users/, or "" for all top-level directories',
-      },
-    ]),
   },
 );
 
@@ -93,7 +75,9 @@ const shard = Type.Object({
   state: oneOf("`Starting` and `Removing` shards aren't part of the store.", {
     values: ["Starting", "Filling", "Active", "Draining", "Removing"],
   }),
-  available: Type.Boolean({ description: "Whether it serves its keys." }),
+  available: Type.Boolean({
+    description: "Whether it's up. To serve keys, it also needs shard 0.",
+  }),
   ranges: Type.Optional(count("Key ranges that it owns.")),
   size: Type.Optional(string("Estimated size of its keys and values, such as `910Mi`.")),
   leaderNode: Type.Optional(string("Kubernetes node of its leader.")),
@@ -110,25 +94,6 @@ const move = Type.Object(
   { description: "The range that is moving." },
 );
 
-const dryRun = Type.Object(
-  {
-    prefixes: list(string("A prefix.", 256), { description: "The prefixes under test.", max: 64 }),
-    clients: list(
-      Type.Object({
-        subject: string("`sub` of its token."),
-        issuer: string("`iss` of its token."),
-        partitions: string("Two partitions that its latest such request touched.", 512),
-        lastSeen: string("Time of that request, to the minute."),
-      }),
-      {
-        description: "Clients whose requests would have failed, within the last seven days.",
-        max: DRY_RUN_CLIENTS_MAX,
-      },
-    ),
-  },
-  { description: "Set while the nodes check requests, with prefixes and one shard." },
-);
-
 export const shardingStatusSchema = Type.Object(
   {
     ready: string("`AVAILABLE/DESIRED` shards, for display."),
@@ -136,7 +101,6 @@ export const shardingStatusSchema = Type.Object(
     mapClusterId: Type.Optional(string("Cluster ID of shard 0 in that map.")),
     shards: list(shard, { description: "All shards.", max: SHARDS_MAX, unique: "name" }),
     move: Type.Optional(move),
-    dryRun: Type.Optional(dryRun),
     unrestored: Type.Optional(
       list(count("Number of a shard."), {
         description: "Shards that are still to be restored, if the backup has them.",

@@ -30,7 +30,7 @@ test("a shard's affinity and spread rules select the shard's own pods where the 
 });
 
 test("a sharded store's TLS certificates include a shard's hosts from when it's added until it's deleted", () => {
-  const sharding = { shards: 3, prefixes: [""], balance: true, retainSeconds: 10 };
+  const sharding = { shards: 3, balance: true, retainSeconds: 10 };
   const shards = [{ number: 2, name: "demo-s2", state: "Removing", available: false } as const];
   const shrinking = makeCluster({}, { sharding: { ready: "", mapVersion: 1, shards } });
   for (const parent of [makeCluster({ sharding }), shrinking]) {

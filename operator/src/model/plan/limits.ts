@@ -46,8 +46,6 @@ export const READY_PODS_WAIT_MS = 300_000;
  * out of the Service, and any earlier request to add the shard has expired.
  */
 export const SHARD_REMOVED_AFTER_MS = 20_000;
-/** How long a sharding dry run reports a client after its last request, to catch weekly jobs. */
-export const DRY_RUN_WINDOW_MS: number = 7 * 86_400_000;
 /** The period over which member replacements count toward the daily limit. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;
 

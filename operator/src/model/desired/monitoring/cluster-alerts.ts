@@ -330,7 +330,9 @@ export function shardAlerts(cluster: KVCluster): readonly Alert[] {
       expression: `min by (target) (${available}) == 0`,
       after: "1m",
       summary: `Shard {{ $labels.target }} of ${title} is unavailable.`,
-      description: "At least one ready node rejects requests for its keys with SHARD_UNAVAILABLE.",
+      description:
+        "At least one ready node rejects requests for its keys with SHARD_UNAVAILABLE. Without " +
+        "shard 0, that applies to all writes and linearizable reads.",
     },
     {
       name: "KVClusterMoveStuck",

@@ -17,7 +17,7 @@ import { buildServiceMonitor } from "./service-monitor.ts";
 
 const root = join(import.meta.dirname, "../../../../..");
 const backup = { s3: { url: "s3://backups/shop" } };
-const cluster = clusterWith({ backup, sharding: { prefixes: ["users/"] } });
+const cluster = clusterWith({ backup, sharding: { shards: 3 } });
 const ownAlerts = Object.values(clusterAlerts(cluster)).flat();
 const alerts = [...ownAlerts, ...operatorAlerts];
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { findShardProblems, findShardProgress } from "./conditions.ts";
+import { findShardProblems, findShardProgress, findStoreAvailable } from "./conditions.ts";
 import type { ShardingFacts } from "./facts.ts";
 
 test("until the shard map is known, no condition advises deleting volume claims, which might hold a shard's data", () => {
@@ -17,4 +17,14 @@ test("until the shard map is known, no condition advises deleting volume claims,
   const reports = JSON.stringify([findShardProgress(sharding, 3), findShardProblems(sharding)]);
   assert.match(reports, /confirm the shard map/);
   assert.doesNotMatch(reports, /delete/);
+});
+
+test("the Available condition says that no shard serves writes only while shard 0 lacks a leader", () => {
+  const objects = { cluster: null, children: [], pods: [], claims: [], conflict: null };
+  const shards = [{ ...objects, number: 1, name: "demo-s1", state: "Active" } as const];
+  const sharding: ShardingFacts = { wanted: 2, reported: null, map: null, shards, unrestored: [] };
+  const messageFor = (reason: "QuorumLost" | "NoEndpoints"): string =>
+    findStoreAvailable(sharding, { status: "False", reason, message: "down" }).message;
+  assert.match(messageFor("QuorumLost"), /^shard 0: down; without shard 0, no shard serves writes/);
+  assert.doesNotMatch(messageFor("NoEndpoints"), /no shard serves/);
 });

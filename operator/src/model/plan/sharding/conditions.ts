@@ -10,6 +10,16 @@ import { isAvailable } from "./status.ts";
 
 type Progress = Finding<ProgressingReason>;
 
+/** The reasons of an Available condition that mean that a running shard has lost its leader. */
+const WITHOUT_LEADER: readonly AvailableReason[] = [
+  "QuorumLost",
+  "RecoveryRequired",
+  "NoLeader",
+  "Recovering",
+  "DataLost",
+];
+const NEEDS_SHARD_0 = "without shard 0, no shard serves writes or linearizable reads";
+
 function about({ number, name }: Pick<ShardFact, "number" | "name">, message: string): string {
   return `shard ${number} (${name}): ${message}`;
 }
@@ -37,7 +47,8 @@ export function findStoreAvailable(
   if (own.reason === "Hibernated" || !sharding.shards.some(isJoined)) return own;
   const messages = unavailableOf(sharding).map(whyUnavailable);
   if (own.status !== "True" || messages.length === 0) {
-    return { ...own, message: [`shard 0: ${own.message}`, ...messages].join("; ") };
+    const effect = WITHOUT_LEADER.includes(own.reason) ? [NEEDS_SHARD_0] : [];
+    return { ...own, message: [`shard 0: ${own.message}`, ...effect, ...messages].join("; ") };
   }
   return { status: "False", reason: "ShardUnavailable", message: messages.join("; ") };
 }
@@ -77,8 +88,8 @@ function findMapProblems({ map, reported }: ShardingFacts): readonly Problem[] {
   }
   if (map.move !== null || map.shards.some(({ available }) => !available)) return [];
   const stuck = map.ranges.find(({ shard }) => map.shards[shard]?.phase === "draining");
-  if (stuck === undefined && map.pendingPrefixes === null) return [];
-  const what = stuck === undefined ? "a removed prefix" : `shard ${stuck.shard}`;
+  if (stuck === undefined) return [];
+  const what = `shard ${stuck.shard}`;
   const remedy = "raise spec.storage.size, delete keys, or revert spec.sharding";
   const message = `the keys of ${what} don't move: the target may lack disk space; ${remedy}`;
   return lasting(`NoMove/${map.version}`, message);
@@ -97,7 +108,6 @@ export function findShardProgress(sharding: ShardingFacts, replicas: number): Pr
     return change === null ? [] : [about(shard, change)];
   });
   if (map === null) changes.push("waiting for shard 0 to confirm the shard map");
-  else if (map.pendingPrefixes !== null) changes.push("applying the changed prefixes");
   const busy = shards.filter((shard) => isJoined(shard) && !isSettled(shard.cluster));
   const message = [...changes, ...busy.map((one) => about(one, describeWork(one)))].join("; ");
   if (changes.length > 0) return { status: "True", reason: "Resharding", message };
@@ -141,13 +151,8 @@ export function shardEvents(
   const gone = (before?.shards.slice(1) ?? []).filter(
     ({ name }) => now?.shards.some((one) => one.name === name) !== true,
   );
-  const known = new Set(before?.dryRun?.clients.map(({ subject }) => subject));
-  const clients = now?.dryRun?.clients.filter(({ subject }) => !known.has(subject)) ?? [];
-  const names = clients.slice(0, 3).map(({ subject }) => JSON.stringify(subject));
-  const note = `sharding would reject requests of ${names.join(", ")}: see status.sharding.dryRun`;
   return [
     ...changed.map((shard) => event("ShardChanged", about(shard, shard.state.toLowerCase()))),
     ...gone.map((shard) => event("ShardChanged", about(shard, "deleted"))),
-    ...(clients.length === 0 ? [] : [event("CrossPartitionRequests", note)]),
   ];
 }

@@ -91,12 +91,13 @@ function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | 
   }
   const { sharding: spec } = facts.cluster.spec;
   const settings = spec && {
-    prefixes: spec.prefixes.toSorted(),
+    // Without hints in the spec, keep those that an administrator has set through the API.
+    ...(spec.prefixes && { prefixes: spec.prefixes.toSorted() }),
     balance: spec.balance,
     retainMs: spec.retainSeconds * 1000,
   };
-  const request = { ...current, ...settings, shards };
-  if (canonicalJson(request) === canonicalJson(current)) return null;
+  const request = { ...settings, shards };
+  if (canonicalJson({ ...current, ...request }) === canonicalJson(current)) return null;
   const [from, to] = [current.shards.length + 1, shards.length + 1];
   const why =
     from === to
@@ -106,11 +107,11 @@ function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | 
 }
 
 /** Converts the current shard map to a request that would configure exactly that map. */
-function requestOf(map: ShardsResponse): ShardingRequest {
-  const { pendingPrefixes, prefixes, balance, retainMs } = map;
+function requestOf(map: ShardsResponse): Required<ShardingRequest> {
+  const { prefixes, balance, retainMs } = map;
   const staying = map.shards.slice(1).filter(({ phase }) => phase !== "draining");
   const shards = staying.map(toAddress);
-  return { shards, prefixes: (pendingPrefixes ?? prefixes).toSorted(), balance, retainMs };
+  return { shards, prefixes: prefixes.toSorted(), balance, retainMs };
 }
 
 function toAddress({ clusterId, members }: ShardAddress): ShardAddress {

@@ -1,18 +1,13 @@
 /** Builds `status.sharding` for the parent of a sharded store. */
 import type { ShardsResponse } from "@kvcluster/protocol";
-import { DRY_RUN_CLIENTS_MAX } from "../../api/sharding-schema.ts";
 import type { ShardingStatus, ShardStatus } from "../../api/types.ts";
-import { canonicalJson } from "../../desired/stable-hash.ts";
-import { formatTime, parseTime } from "../../time.ts";
 import { type Facts, leaderOf } from "../facts/facts.ts";
-import { DRY_RUN_WINDOW_MS } from "../limits.ts";
 import { conditionOf } from "../status/condition.ts";
 import { isJoined, type ShardFact, type ShardingFacts } from "./facts.ts";
 
 const MEBIBYTE = 1024 * 1024;
-const MINUTE_MS = 60_000;
 
-/** Reports whether requests for a shard's keys succeed, through the pods of any shard. */
+/** Reports whether a shard is up and reachable. Requests for its keys also need shard 0. */
 export function isAvailable({ reported }: ShardingFacts, shard: ShardFact): boolean {
   const own = conditionOf(shard.cluster?.status, "Available");
   if (!isJoined(shard) || own?.reason === "WritesRejected") return false;
@@ -44,14 +39,12 @@ export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): Shardin
     return { number, name, state, available, ...kept, ...detailsOf(map, number, node) };
   });
   const shards = [first, ...others];
-  const dryRun = map === null ? before?.dryRun : dryRunOf(facts, map);
   return {
     ready: `${shards.filter(({ available }) => available).length}/${wanted}`,
     mapVersion: map?.version ?? before?.mapVersion ?? 0,
     ...(mapClusterId === undefined ? {} : { mapClusterId }),
     shards,
     ...(map?.move && { move: moveOf(map.move) }),
-    ...(dryRun && { dryRun }),
     ...(unrestored.length === 0 ? {} : { unrestored }),
   };
 }
@@ -74,35 +67,4 @@ function moveOf(move: NonNullable<ShardsResponse["move"]>): NonNullable<Sharding
   const percent = Math.floor((100 * copiedBytes) / Math.max(1, totalBytes));
   const summary = `${from}->${to} ${phase === "copying" ? `${percent}%` : phase}`;
   return { from, to, phase, percent, summary };
-}
-
-/** Returns the status of a sharding dry run. Reported clients are kept across node restarts. */
-function dryRunOf(
-  { cluster, instances, now }: Facts,
-  map: ShardsResponse,
-): ShardingStatus["dryRun"] {
-  const { prefixes, shards } = map;
-  if (shards.length > 1 || prefixes.length === 0) return undefined;
-  const isComparable = (other: { readonly prefixes: readonly string[] }): boolean =>
-    canonicalJson(other.prefixes) === canonicalJson(prefixes);
-  const before = cluster.status?.sharding?.dryRun;
-  const reported = instances.flatMap(({ node }) =>
-    node?.type === "responded" && node.shards && isComparable(node.shards)
-      ? node.shards.dryRun
-      : [],
-  );
-  const seen = [...(before && isComparable(before) ? before.clients : []), ...reported]
-    .map(({ subject, issuer, partitions, lastSeen }) => {
-      const atMs = Math.floor((parseTime(lastSeen) ?? now) / MINUTE_MS) * MINUTE_MS;
-      // Fix invalid Unicode as the API server would, or a stored name would look like a new client.
-      const names = { subject: subject.toWellFormed(), issuer: issuer.toWellFormed() };
-      return { ...names, partitions: partitions.slice(0, 512).toWellFormed(), atMs };
-    })
-    .filter(({ atMs }) => now - atMs < DRY_RUN_WINDOW_MS)
-    .sort((a, b) => b.atMs - a.atMs);
-  const clients = seen
-    .filter((a) => a === seen.find((b) => a.subject === b.subject && a.issuer === b.issuer))
-    .slice(0, DRY_RUN_CLIENTS_MAX)
-    .map(({ atMs, ...client }) => ({ ...client, lastSeen: formatTime(atMs) }));
-  return { prefixes, clients };
 }

@@ -167,7 +167,6 @@ export const eventReasons = {
   ShardChanged: "Normal",
   ShardDegraded: "Warning",
   ReshardingBlocked: "Warning",
-  CrossPartitionRequests: "Warning",
   Stalled: "Warning",
   ObjectsMutated: "Normal",
   ManagedByOther: "Warning",
