@@ -105,6 +105,7 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   top: [["--interval", slot("name", "1s"), "--count", count]],
   shards: [[]],
   "shards which": [[key]],
+  "shards hints": [[], ["--clear"]],
   "shards move": [[key, shard]],
   "shards cancel": [[]],
   members: [[], ["--shard", shard]],

@@ -72,9 +72,7 @@ import { defaultPickerSettings, Picker } from "./picking/picker.ts";
 import { type Call, Requester } from "./requester.ts";
 import {
   type BatchItem,
-  type BulkOptions,
   batchBody,
-  bulkChecks,
   type CompareAndSetResult,
   conditionHeaders,
   type DeleteOptions,
@@ -302,13 +300,12 @@ export class KVStoreClient implements AsyncDisposable {
    *
    * @returns The revision, and the number of deleted keys.
    * @throws RANGE_TOO_LARGE above a million keys, or fewer on small nodes. Nothing is deleted.
-   * @throws CROSS_PARTITION in a sharded store, unless `options.atomic` is false.
    * @example
    * await client.deleteRange({ prefix: "sessions/" });
    */
-  async deleteRange(range: RangeToDelete, options: BulkOptions = {}): Promise<DeleteResponse> {
-    const call = { method: "DELETE", path: deletePath(range) } as const;
-    return decodeDelete(await this.#sendBulk(call, options));
+  async deleteRange(range: RangeToDelete, options: CallOptions = {}): Promise<DeleteResponse> {
+    const call = { kind: "idempotentWrite", method: "DELETE", path: deletePath(range) } as const;
+    return decodeDelete(await this.#requester.send(call, options));
   }
 
   /**
@@ -316,17 +313,14 @@ export class KVStoreClient implements AsyncDisposable {
    *
    * @param items At most 128 by default, each with a different key.
    * @throws BATCH_TOO_LARGE, BODY_TOO_LARGE, DUPLICATE_KEY or QUOTA_EXCEEDED.
-   * @throws CROSS_PARTITION in a sharded store, unless `options.atomic` is false.
    * @example
    * await client.batch([
    *   { type: "put", key: "done/1", value: "ok" },
    *   { type: "delete", key: "todo/1" },
    * ]);
    */
-  async batch(items: readonly BatchItem[], options: BulkOptions = {}): Promise<BatchResponse> {
-    const body = batchBody(items);
-    const call = { method: "POST", path: "/v1/batch", headers: jsonHeaders, body } as const;
-    return decodeBatch(await this.#sendBulk(call, options));
+  async batch(items: readonly BatchItem[], options: CallOptions = {}): Promise<BatchResponse> {
+    return decodeBatch(await this.#post("/v1/batch", batchBody(items), options));
   }
 
   /**
@@ -622,14 +616,5 @@ export class KVStoreClient implements AsyncDisposable {
     const kind = path === "/v1/compact" ? "write" : "idempotentWrite";
     const call = { kind, method: "POST", path, headers: jsonHeaders, body } as const;
     return this.#requester.send(call, options);
-  }
-
-  #sendBulk(call: Omit<Call, "kind">, options: BulkOptions): Promise<HttpResponse> {
-    const callOptions = callOptionsOf(options, bulkChecks);
-    if (options.atomic !== false) {
-      return this.#requester.send({ ...call, kind: "idempotentWrite" }, callOptions);
-    }
-    const path = `${call.path}${call.path.includes("?") ? "&" : "?"}atomic=false`;
-    return this.#requester.send({ ...call, kind: "write", path }, callOptions);
   }
 }

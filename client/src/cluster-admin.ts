@@ -306,7 +306,7 @@ export class ClusterAdmin {
   }
 
   /**
-   * Returns the partition and the shard of a key, which needn't exist. Needs the `admin` verb.
+   * Returns the shard that owns a key, which needn't exist. Needs the `admin` verb.
    *
    * @example
    * console.log((await client.admin.locate("users/anna/name")).shard);
@@ -319,12 +319,12 @@ export class ClusterAdmin {
   }
 
   /**
-   * Sets the shards other than shard 0, and the key prefixes whose children are spread over them.
-   * The data moves in the background, until the status reports `settled`.
+   * Sets the shards other than shard 0, or the hints for the balancer. An omitted field keeps its
+   * value. The data moves in the background, until the status reports `settled`.
    *
    * @throws SHARDING_INVALID, SHARDING_CONFLICT or SHARD_UNAVAILABLE.
    * @example
-   * await client.admin.configureShards({ prefixes: ["users/"], shards: [] });
+   * await client.admin.configureShards({ prefixes: ["users/"] });
    */
   async configureShards(body: ShardingRequest, options: CallOptions = {}): Promise<ShardsResponse> {
     check("the shards", body, objectRule);

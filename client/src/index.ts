@@ -72,7 +72,6 @@ export {
 } from "./picking/retry-policy.ts";
 export type {
   BatchItem,
-  BulkOptions,
   CompareAndSetResult,
   DeleteOptions,
   GetOptions,

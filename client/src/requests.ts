@@ -105,18 +105,6 @@ export type RangeToDelete =
   /** Every key of the store. */
   | { readonly all: true };
 
-/** Options of `batch` and `deleteRange`. */
-export interface BulkOptions extends CallOptions {
-  /**
-   * True by default. If false, the write may span a sharded store's partitions, and is atomic only
-   * within each. It has no idempotency key, so it isn't retried once it may have had an effect.
-   * After an `UnknownOutcomeError`, only some partitions may be written.
-   */
-  readonly atomic?: boolean;
-}
-
-export const bulkChecks: Checks<BulkOptions> = { atomic: flagRule };
-
 /** Options of `list` and `pages`. */
 export interface ListOptions extends ReadOptions, KeyRange {
   /** Maximum number of keys in total. Unlimited by default. */

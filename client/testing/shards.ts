@@ -19,14 +19,13 @@ export function moveOf(given: Partial<MoveStatus> = {}): MoveStatus {
 /** Builds a `/v1/shards` response. @param down the number of an unavailable shard */
 export function shardsOf(given: Partial<ShardsResponse> = {}, down = -1): ShardsResponse {
   return {
-    ...{ version: 5, prefixes: [""], pendingPrefixes: null, balance: true, settled: true },
+    ...{ version: 5, prefixes: [], balance: true, settled: true },
     ...{
       ranges: [rangeOf("", null, 0)],
       requested: null,
       move: null,
       confirmed: true,
       retainMs: 0,
-      dryRun: [],
       lastMove: null,
     },
     hotspots: [],

@@ -41,15 +41,9 @@ test("a store that was demoted to read-only keeps its shard count at startup, ev
   assert.equal(await resharding.limit(1, 2), 1);
 });
 
-test("adding shards while a store is shrinking to one shard keeps the store's list of sharded key prefixes", async () => {
-  const { resharding, declared } = withResponses([{ ...DRAINING, pendingPrefixes: [] }, SHARDED]);
+test("changing the number of shards doesn't set or replace the store's hints", async () => {
+  const { resharding, declared } = withResponses([statusOf(9, "active"), SHARDED]);
   await resharding.declare([ADDRESS]);
-  assert.deepEqual(declared[0]?.prefixes, ["users/"]);
-});
-
-test("partition prefixes survive shrinking to one shard and growing again", async () => {
-  const single = { ...statusOf(9, "active"), balance: true };
-  const { resharding, declared } = withResponses([single, SHARDED]);
-  await resharding.declare([ADDRESS]);
-  assert.deepEqual(declared[0]?.prefixes, ["users/"]);
+  assert.deepEqual(declared[0]?.shards, [ADDRESS]);
+  assert.equal(declared[0]?.prefixes, undefined);
 });

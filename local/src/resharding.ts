@@ -44,13 +44,12 @@ export class Resharding {
     return present;
   }
 
-  /** Sets the store's list of shards, excluding shard 0, and keeps its partitioning settings. */
+  /** Sets the store's list of shards, excluding shard 0, and keeps its hints. */
   async declare(shards: readonly ShardAddress[]): Promise<void> {
     const { client, print, signal } = this.#parts;
     const before = await this.status();
     const isSharded = before.shards.length > 1;
-    const prefixes = [before.pendingPrefixes, before.prefixes].find((one) => one?.length) ?? [""];
-    const body = { shards, prefixes, balance: before.balance || !isSharded, retainMs: RETAIN_MS };
+    const body = { shards, balance: before.balance || !isSharded, retainMs: RETAIN_MS };
     const declared = await this.#retry(() => client.admin.configureShards(body, { signal }));
     this.#declaredVersion = declared.version;
     if (before.shards.length === shards.length + 1) return;

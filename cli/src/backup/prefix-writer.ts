@@ -10,7 +10,6 @@ import { Tally } from "./prefix-plan.ts";
 const BATCHES_IN_MEMORY_MAX = 4;
 /** Maximum number of concurrent transactions when a rejected batch is resent in smaller parts. */
 const TRANSACTIONS_IN_FLIGHT_MAX = 64;
-const SLASH = 0x2f;
 
 export class PrefixWriter {
   written = 0;
@@ -50,7 +49,6 @@ export class PrefixWriter {
       return [];
     } catch (error) {
       if (!(error instanceof KVClientError) || batch.length === 1) throw error;
-      if (error.code === "CROSS_PARTITION") return splitByDirectory(batch);
       if (error.code === "BATCH_TOO_LARGE" || error.code === "BODY_TOO_LARGE") return halve(batch);
       throw error;
     }
@@ -69,21 +67,4 @@ function toTransaction(batch: Batch): Transaction {
 function halve(batch: Batch): readonly Batch[] {
   const middle = Math.ceil(batch.length / 2);
   return [batch.slice(0, middle), batch.slice(middle)];
-}
-
-/**
- * Splits a batch at the first path segment in which its keys differ. Partitions are directories, so
- * this finds them without the shard map, which needs admin rights and may change.
- */
-function splitByDirectory(batch: Batch): readonly Batch[] {
-  const [first, last] = [batch[0]?.key ?? [], batch.at(-1)?.key ?? []];
-  let shared = 0;
-  while (shared < first.length && first[shared] === last[shared]) shared += 1;
-  const groups = new Map<string, Batch>();
-  for (const write of batch) {
-    const end = write.key.indexOf(SLASH, shared) + 1 || write.key.length;
-    const name = write.key.subarray(shared, end).join();
-    groups.set(name, [...(groups.get(name) ?? []), write]);
-  }
-  return [...groups.values()];
 }

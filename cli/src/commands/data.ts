@@ -11,7 +11,7 @@ import { parseCount } from "../settings.ts";
 import { type CliStreams, linesOf, write } from "../streams.ts";
 import { parseBatchLine } from "./batch-input.ts";
 import { countOnce } from "./inspect.ts";
-import { acrossPartitions, rangeOf, toDocument } from "./key-value.ts";
+import { rangeOf, toDocument } from "./key-value.ts";
 import { withStops } from "./lock.ts";
 
 /** Size limits of one import request, low enough for any node to accept. */
@@ -107,7 +107,7 @@ async function importLines(session: Session, flags: ImportFlags): Promise<void> 
   let items: BatchItem[] = [];
   await session.withClient(async (client) => {
     const send = async (): Promise<void> => {
-      if (items.length > 0) await acrossPartitions((options) => client.batch(items, options));
+      if (items.length > 0) await client.batch(items);
       await progress.add(items.length, size === null ? null : bytes / Math.max(size, 1));
       next = number + 1;
       chars = 0;

@@ -1,7 +1,6 @@
 /** `kv put`, `get`, `delete`, `list`, `watch`, `cas`, `batch`, `txn` and `compact`. */
 
 import type {
-  BulkOptions,
   Entry,
   KeyRange,
   ListOptions,
@@ -11,7 +10,6 @@ import type {
   TransactionOperationResult,
   WatchOptions,
 } from "@kvcluster/client";
-import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { ConditionFailedError, NotFoundError, UsageError } from "../exit-codes.ts";
 import { PREFIX_OPTION } from "../prefix-argument.ts";
@@ -177,16 +175,6 @@ function describe(range: RangeToDelete): string {
   return `every key from ${JSON.stringify(range.start)} to before ${JSON.stringify(range.end)}`;
 }
 
-/** Tries a write atomically, and repeats it non-atomically if it spans shard partitions. */
-export async function acrossPartitions<T>(write: (options: BulkOptions) => Promise<T>): Promise<T> {
-  try {
-    return await write({});
-  } catch (error) {
-    if (!(error instanceof KVClientError && error.code === "CROSS_PARTITION")) throw error;
-    return await write({ atomic: false });
-  }
-}
-
 async function deleteKeys(
   session: Session,
   [key]: readonly string[],
@@ -205,7 +193,7 @@ async function deleteKeys(
   }
   const response = await session.withClient((client) =>
     range !== null
-      ? acrossPartitions((options) => client.deleteRange(range, options))
+      ? client.deleteRange(range)
       : client.delete(key ?? "", ifRevision === undefined ? {} : { ifRevision }),
   );
   const text = `deleted ${response.deleted} at revision ${response.revision}`;
@@ -255,17 +243,13 @@ async function compareAndSet(
   throw new ConditionFailedError(`${key} is ${now}, expected ${expected}; nothing was changed`);
 }
 
-async function batch(
-  session: Session,
-  words: readonly string[],
-  { atomic }: { readonly atomic: boolean },
-): Promise<void> {
+async function batch(session: Session, words: readonly string[]): Promise<void> {
   const isStdin = words.length === 1 && words[0] === "-";
   const items = isStdin
     ? parseBatchLines(await readAll(session.streams.stdin))
     : parseBatchWords(words, session.currentPrefix);
   if (items.length === 0) throw new UsageError("a batch needs at least one operation");
-  const response = await session.withClient((client) => client.batch(items, { atomic }));
+  const response = await session.withClient((client) => client.batch(items));
   const text = `${response.puts} put, ${response.deletes} deleted at revision ${response.revision}`;
   await session.print(response, text);
 }
@@ -337,7 +321,6 @@ function addWrites(program: Command, streams: CliStreams): void {
   program
     .command("batch <operations...>")
     .description('all or nothing: put KEY VALUE delete KEY …; "-" reads JSON lines')
-    .option("--no-atomic", "in a sharded store: all or nothing only within each partition")
     .action(actionOf(streams, batch));
   program
     .command("txn <words...>")

@@ -162,10 +162,17 @@ export function addShardsCommands(program: Command, streams: CliStreams): void {
     .command("shards")
     .description("show the shards, their ranges and the running move")
     .action(run("list"));
+  shards.command("which <key>").description("show the shard that owns a key").action(run("which"));
   shards
-    .command("which <key>")
-    .description("show the partition and the shard of a key")
-    .action(run("which"));
+    .command("hints [prefixes...]")
+    .description("show or replace the prefixes whose directories the balancer keeps together")
+    .option("--clear", "remove all hints")
+    .addHelpText(
+      "after",
+      "\nHints are optional. They only make transactions within a directory faster.\n" +
+        "\nExample:\n  kv shards hints users/    keeps all keys of users/anna/ on one shard",
+    )
+    .action(run("hints"));
   shards
     .command("move <prefix> <shard>")
     .description("move all keys with a prefix to a shard, and wait for it")

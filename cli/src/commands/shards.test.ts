@@ -33,13 +33,27 @@ const running = shardsOf({ requested: rangeOf("b/", "b0", 1), move: moveOf() });
 const arrived = shardsOf({ version: 9, ranges: [rangeOf("", "b/", 0), rangeOf("b/", null, 1)] });
 
 test("the shard list shows units, marks a shard that is down, and escapes keys", async () => {
-  const hotspots = [{ shard: 0, kind: "hot", partition: { key: "a\u009b/" } }] as const;
+  const hotspots = [{ shard: 0, key: { key: "a\u009b/" } }] as const;
   const status = shardsOf({ ranges: arrived.ranges, move: moveOf(), hotspots }, 1);
   const { out } = await shards([], [status]);
   assert.match(out, /^0 +active +node-0 +1 +12 +3\.0 MiB +40 +1\.0 GiB\n1 +DOWN +- +1( +-){4}$/m);
   assert.match(out, /^start to "b\/" +0 +12 +3\.0 MiB +40\n"b\/" to end +1( +-){3}$/m);
-  assert.ok(out.includes(`moving: ${COPYING}The partition "a\\u{9b}/" on shard 0 is too hot`), out);
+  assert.ok(out.includes(`moving: ${COPYING}The key "a\\u{9b}/" overloads shard 0`), out);
   assert.deepEqual(JSON.parse((await shards(["--json"], [status])).out), status);
+});
+
+test("kv shards hints shows, replaces and clears the hints, and changes no other setting", async () => {
+  const requests: string[] = [];
+  const node: Behaviour = (request, response, body) => {
+    requests.push(`${request.method} ${body}`);
+    const changed = request.method === "PUT" ? JSON.parse(String(body)) : { prefixes: ["old/"] };
+    response.end(JSON.stringify(shardsOf(changed)));
+  };
+  assert.equal((await shards(["hints"], [node])).out, 'hints: "old/"\n');
+  assert.equal((await shards(["hints", "", "/a/"], [node])).out, 'hints: "", "/a/"\n');
+  assert.equal((await shards(["hints", "--clear"], [node])).out, "hints: none\n");
+  assert.equal((await shards(["hints", "a/", "--clear"], [node])).code, exitCodes.usage);
+  assert.deepEqual(requests, ["GET ", 'PUT {"prefixes":["","/a/"]}', 'PUT {"prefixes":[]}']);
 });
 
 test("kv shards move prints each phase once, and ignores an outdated status from a lagging node", async () => {

@@ -11,13 +11,13 @@ import {
   copiedShare,
   describeHotspot,
   describeMove,
-  describePartition,
   describePhase,
   describeRange,
   formatBytes,
 } from "@kvcluster/client/health";
 import { KVClientError, pause, UnknownOutcomeError } from "@kvcluster/client/internal";
 import { type JsonKey, prefixEnd } from "@kvcluster/protocol";
+import { UsageError } from "../exit-codes.ts";
 import { drawProgress, drawsProgress, withBar } from "../output/progress.ts";
 import { cut } from "../output/table.ts";
 import type { Session } from "../session.ts";
@@ -33,13 +33,14 @@ function usageCells({ keys, bytes, requestsPerSecond }: ShardUsage): readonly st
   return [String(keys), formatBytes(bytes), String(requestsPerSecond)];
 }
 
+function describeHints(prefixes: readonly string[]): string {
+  return `hints: ${prefixes.map((one) => JSON.stringify(one)).join(", ") || "none"}`;
+}
+
 function notesOf(status: ShardsResponse): readonly string[] {
-  const { prefixes, pendingPrefixes, requested, move, lastMove } = status;
-  const quoted = (all: readonly string[]): string =>
-    all.map((one) => JSON.stringify(one)).join(", ") || "none";
+  const { prefixes, requested, move, lastMove } = status;
   return [
-    `prefixes: ${quoted(prefixes)}`,
-    pendingPrefixes && `prefixes after the moves: ${quoted(pendingPrefixes)}`,
+    describeHints(prefixes),
     `balancer: ${status.balance ? "on" : "off"}`,
     requested && `requested: ${describeRange(requested)}, for shard ${requested.shard}`,
     move ? `moving: ${describeMove(move)}` : lastMove && `last move: ${describeMove(lastMove)}`,
@@ -77,8 +78,20 @@ export async function list(session: Session): Promise<void> {
 
 export async function which(session: Session, [key = ""]: readonly string[]): Promise<void> {
   const location = await session.withClient(({ admin }) => admin.locate(key));
-  const { shard, partition } = location;
-  await session.print(location, `shard ${shard}, ${describePartition(partition)}`, String(shard));
+  await session.print(location, `shard ${location.shard}`, String(location.shard));
+}
+
+/** Shows the hints for the balancer, after replacing them if any are given. */
+export async function hints(
+  session: Session,
+  given: readonly string[],
+  { clear = false }: { readonly clear?: boolean },
+): Promise<void> {
+  if (clear && given.length > 0) throw new UsageError("give either prefixes or --clear");
+  const { prefixes } = await session.withClient(({ admin }) =>
+    clear || given.length > 0 ? admin.configureShards({ prefixes: [...given] }) : admin.shards(),
+  );
+  await session.print({ prefixes }, describeHints(prefixes), prefixes.join("\n"));
 }
 
 export async function cancel(session: Session): Promise<void> {

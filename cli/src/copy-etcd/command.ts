@@ -155,7 +155,7 @@ async function findReasonToMerge({ source, target, flags }: Run): Promise<string
     if (progress.source !== id || flags.deleteOthers === true) return obstacle;
     throw new Error(`${obstacle}: use a new store, or --delete-others to overwrite its changes`);
   } catch (error) {
-    if (error instanceof EtcdError && error.isCrossPartition) return "the target is sharded";
+    if (error instanceof EtcdError && error.isSharded) return "the target is sharded";
     const code = error instanceof EtcdError ? error.status : null;
     if (code === status.UNIMPLEMENTED) return "the target isn't a KVCluster";
     if (code === status.PERMISSION_DENIED) return "the token lacks admin, or write on all keys";

@@ -75,8 +75,9 @@ export class EtcdError extends Error {
     return this.message.includes("required revision has been compacted");
   }
 
-  get isCrossPartition(): boolean {
-    return this.message.includes("CROSS_PARTITION");
+  /** Whether an import was rejected because the store is sharded. */
+  get isSharded(): boolean {
+    return this.message.includes("IMPORT_SHARDED");
   }
 
   get isWithoutLease(): boolean {

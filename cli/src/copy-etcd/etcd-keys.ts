@@ -77,18 +77,6 @@ function transact(client: EtcdClient, branches: Partial<TxnRequest>): Promise<Tx
   return client.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse], request);
 }
 
-/** Whether a range spans partitions of a sharded store. Needs no `admin` verb, and reads no key. */
-export async function spansPartitions(client: EtcdClient, range: Range): Promise<boolean> {
-  const value = toRangeRequest(range, { limit: 1, revision: 0n });
-  try {
-    await transact(client, { failure: [{ request: { $case: "requestRange", value } }] });
-    return false;
-  } catch (error) {
-    if (error instanceof EtcdError && error.isCrossPartition) return true;
-    throw error;
-  }
-}
-
 /** Reads one key. @param revision 0 for the newest */
 export function readKey(
   client: EtcdClient,
@@ -247,13 +235,9 @@ export class Writer {
   #bytes = 0;
   /** The revision at which the source store created the keys in the pending transaction. */
   #createdAt: bigint | null = null;
-  readonly #isSharded: boolean;
-  /** The highest revision that this writer has written. */
-  #revision = 0n;
 
   /** Creates a writer. @param copyLease copies a lease to the target; false if it has ended */
-  constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>, isSharded: boolean) {
-    this.#isSharded = isSharded;
+  constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>) {
     this.#client = client;
     this.#copyLease = copyLease;
   }
@@ -279,39 +263,16 @@ export class Writer {
   }
 
   async #commit(all: readonly Write[]): Promise<void> {
-    if (this.#isSharded) await this.#keepOrder(all);
     for (let [tries, writes] = [1, all]; writes.length > 0; tries += 1) {
       try {
-        const { header } = await transact(this.#client, { success: writes.map(toOperation) });
-        if (header && header.revision > this.#revision) this.#revision = header.revision;
+        await transact(this.#client, { success: writes.map(toOperation) });
         return;
       } catch (error) {
-        const isCrossing = error instanceof EtcdError && error.isCrossPartition;
-        if (isCrossing && writes.length > 1) return await this.#commitHalves(writes);
         const isWithoutLease = error instanceof EtcdError && error.isWithoutLease;
         if (!isWithoutLease || tries === LEASE_TRIES_MAX) throw explain(error, writes);
         writes = await this.#withoutEnded(writes);
       }
     }
-  }
-
-  /** Commits the writes in two halves, since etcd's API can't write across shard partitions. */
-  async #commitHalves(writes: readonly Write[]): Promise<void> {
-    const sorted = writes.toSorted((one, other) => Buffer.compare(keyOf(one), keyOf(other)));
-    await this.#commit(sorted.splice(0, sorted.length >> 1));
-    await this.#commit(sorted);
-  }
-
-  /**
-   * Before creating a key, reads it at the last written revision, so that its shard catches up with
-   * that revision. This keeps create revisions in order across shards.
-   */
-  async #keepOrder(writes: readonly Write[]): Promise<void> {
-    const creation = writes.find((write) => write.type === "put" && write.createdAt !== null);
-    if (creation === undefined) return;
-    await readKey(this.#client, keyOf(creation), this.#revision).catch((error: unknown) => {
-      if (!(error instanceof EtcdError && error.isCompacted)) throw error;
-    });
   }
 
   /** Replaces the puts whose leases have ended in the meantime with deletes. */

@@ -13,7 +13,6 @@ import {
   pairKeys,
   readKey,
   readKeys,
-  spansPartitions,
   type Write,
   Writer,
 } from "./etcd-keys.ts";
@@ -71,7 +70,6 @@ export class Merge implements Copy {
   readonly #copied = new Set<string>();
   #revision = 0n;
   #changed = 0;
-  #isSharded = false;
 
   constructor(options: MergeOptions) {
     this.#options = options;
@@ -105,7 +103,6 @@ export class Merge implements Copy {
 
   /** Compares the stores and writes the differences, including any that `follow` has missed. */
   async synchronize(): Promise<Compared> {
-    this.#isSharded = await spansPartitions(this.#options.target, this.#options.source.range);
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       try {
         return await this.#converge(await this.#options.source.newestRevision());
@@ -220,10 +217,8 @@ export class Merge implements Copy {
 
   /** Creates a batching writer for the target store, with no pending writes of earlier tasks. */
   #createWriter(): Writer {
-    return new Writer(
-      this.#options.target,
-      (lease) => this.#leases.copyAgain(lease, performance.now()),
-      this.#isSharded,
+    return new Writer(this.#options.target, (lease) =>
+      this.#leases.copyAgain(lease, performance.now()),
     );
   }
 

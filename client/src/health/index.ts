@@ -29,7 +29,6 @@ export {
   copiedShare,
   describeHotspot,
   describeMove,
-  describePartition,
   describePhase,
   describeRange,
   findShardProblems,

@@ -15,10 +15,6 @@ export function describeRange({ start, end }: KeyBounds): string {
   return `${start.key === "" ? "start" : quote(start)} to ${end === null ? "end" : quote(end)}`;
 }
 
-export function describePartition(partition: JsonKey | null): string {
-  return partition === null ? "default partition" : `partition ${quote(partition)}`;
-}
-
 /** Describes a move's phase, with its progress or the reason for its cancellation. */
 export function describePhase(move: MoveStatus): string {
   const { phase, cancelReason, copiedBytes, totalBytes } = move;
@@ -36,16 +32,18 @@ export function copiedShare({ phase, copiedBytes, totalBytes }: MoveStatus): num
   return totalBytes === 0 ? Number(phase === "purging") : copiedBytes / totalBytes;
 }
 
-export function describeHotspot(hotspot: ShardsResponse["hotspots"][number]): string {
-  const { partition, shard, kind } = hotspot;
-  return `The ${describePartition(partition)} on shard ${shard} is too ${kind} to balance`;
+export function describeHotspot({ key, shard }: ShardsResponse["hotspots"][number]): string {
+  return `The key ${quote(key)} overloads shard ${shard}`;
 }
 
 export function findShardProblems({ shards, move, hotspots }: ShardsResponse): readonly Finding[] {
   const down = shards.filter(({ available }) => !available);
   const outages = down.map(({ number, members }): Finding => {
-    const impacts = ["Requests for its keys fail, and its watches stall."];
-    if (number === 0) impacts.push("Leases can't be granted or renewed.");
+    const impacts = [
+      number === 0
+        ? "Writes and linearizable reads fail on all shards, and no lease expires."
+        : "Requests for its keys fail, and watches of them stall.",
+    ];
     if (move?.from === number || move?.to === number) impacts.push("The running move waits.");
     const names = members.map(({ name }) => name).join(", ");
     return {
@@ -56,14 +54,14 @@ export function findShardProblems({ shards, move, hotspots }: ShardsResponse): r
       runbook: "KVClusterShardUnavailable",
     };
   });
-  // Report an overloaded partition only as advice, since the one sample may show a short burst.
+  // Report a hot key only as advice, since the one sample may show a short burst.
   const imbalances = hotspots.map(
     (hotspot): Finding => ({
       severity: "advice",
       message: describeHotspot(hotspot),
       impact: "Its shard reaches its limits before the others.",
-      remedy: "If no transaction spans its directories, declare a prefix that splits it.",
-      runbook: "KVClusterPartitionHotspot",
+      remedy: "Let clients cache the key with a watch, or spread its writes over several keys.",
+      runbook: "KVClusterHotKey",
     }),
   );
   return [...outages, ...imbalances];

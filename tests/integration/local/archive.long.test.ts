@@ -20,16 +20,13 @@ import {
 } from "./archived.test-kit.ts";
 import { type Environment, kv, type LocalRun } from "./launched.test-kit.ts";
 
-/** Writes 1,200 keys: directories, keys that are partitions of their own, and binary keys. */
+/** Writes 1,200 keys: binary keys, inside and outside of directories. */
 async function fill(client: KVStoreClient): Promise<void> {
   for (const prefix of "a/ a/b/ c d/ e/ f/ m/ n/ o/ x/ y/ z/".split(" ")) {
     const keys = Array.from({ length: 100 }, (_, at) =>
       Buffer.from([...Buffer.from(prefix), 100 + at]),
     );
-    await client.batch(
-      keys.map((key) => ({ type: "put", key, value: "old" })),
-      { atomic: false },
-    );
+    await client.batch(keys.map((key) => ({ type: "put", key, value: "old" })));
   }
 }
 
@@ -73,7 +70,7 @@ for (const shards of ["1", "3"]) {
   test(`with ${shards} shard(s), restoring a prefix skips concurrently written keys, and a full restore is exact`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const [before, revision] = [await contentsOf(client), await archived(client)];
-    await client.deleteRange({ start: "a", end: "n" }, { atomic: false });
+    await client.deleteRange({ start: "a", end: "n" });
     for (const key of ["z/d", "z/e", "z/new", "z/newer"]) await client.set(key, "bad");
     await archived(client);
     assert.match(await outputOf(primary, "backup changes --deletes --prefix m/"), / 0 +100 +m\/d/);

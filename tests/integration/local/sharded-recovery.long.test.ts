@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
 import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { archived } from "../archive/archive.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
 import { chooseShardedPorts, type LocalRun, run } from "./launched.test-kit.ts";
 
 const KEYS = ["a/key", "z/key"];
@@ -16,12 +17,26 @@ async function connect(local: LocalRun): Promise<KVStoreClient> {
   return new KVStoreClient({ endpoints: local.balancer, auth: { token: local.token } });
 }
 
+/** Writes one key on each shard. */
+async function fill(client: KVStoreClient): Promise<void> {
+  for (const [shard, key] of KEYS.entries()) {
+    await client.admin.moveRange({ prefix: key, shard });
+    await eventually("the move has ended", async () => (await client.admin.shards()).settled);
+    await client.put(key, "");
+  }
+}
+
 async function verifyAndStop(local: LocalRun): Promise<void> {
   await using client = await connect(local);
   const keys = await Array.fromAsync(client.list({}), (entry) => entry.keyText());
   assert.deepEqual(keys, KEYS);
-  for (const [shard, key] of KEYS.entries())
-    assert.equal((await client.put(key, "")).revision % 16, shard);
+  let latest = 0;
+  for (const [shard, key] of KEYS.entries()) {
+    assert.deepEqual(await client.admin.locate(key), { shard });
+    const { revision } = await client.put(key, "");
+    assert.ok(revision > latest, `${key} got revision ${revision}, after ${latest}`);
+    latest = revision;
+  }
   assert.equal(await local.interrupt(), 0, local.output);
 }
 
@@ -31,7 +46,7 @@ test("a sharded store is restored, loses the quorum of one shard, and recovers",
   const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0" };
   const first = run({ ...env, KV_DATA: old, NODES: "1", SHARDS: "2" });
   await using client = await connect(first);
-  for (const key of KEYS) await client.put(key, "");
+  await fill(client);
   await writeFile(file, (await client.snapshot()).body);
   await verifyAndStop(first);
 
@@ -53,7 +68,7 @@ test("a shard that lost all its data is restored from the backup archive, withou
   const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
   const first = run({ ...env, SHARDS: "2", ARCHIVE: `file://${bucket}` });
   await using client = await connect(first);
-  for (const key of KEYS) await client.put(key, "");
+  await fill(client);
   await client.admin.demoteCluster();
   await archived(client, (await client.status()).revision);
   assert.equal(await first.interrupt(), 0, first.output);

@@ -15,7 +15,8 @@ const client = new KVStoreClient({
   auth: { tokenFile: join(data, "token") },
 });
 after(() => client.close());
-const keys = Array.from({ length: 120 }, (_, at) => `k${100 + at}/value`);
+// All keys are in one directory and start with a slash, and they must spread without any hint.
+const keys = Array.from({ length: 120 }, (_, at) => `/app/${100 + at}/value`);
 const valueFor = (key: string): string => key.repeat(1_000);
 
 function start(shards = "", nodes = "1"): LocalRun {

@@ -55,7 +55,7 @@ async function importAll(
 ): Promise<void> {
   for (const batch of toBatches(operations)) {
     if (!isWanted()) return;
-    await fetchJson("/v1/batch?atomic=false", { method: "POST", json: { operations: batch } });
+    await fetchJson("/v1/batch", { method: "POST", json: { operations: batch } });
     onWritten(batch.length);
   }
 }

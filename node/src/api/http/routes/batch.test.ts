@@ -127,17 +127,3 @@ test("a compaction at a future revision is rejected", async () => {
     assert.equal(status, 400, String(wrong));
   }
 });
-
-test("an unsharded store accepts atomic=false, but not with an idempotency key", async () => {
-  await using api = await makeApi();
-  const operations = ["a", "b"].map((key) => ({ type: "put", key, value: "" }));
-  const requests = [
-    { method: "POST", url: "/v1/batch?atomic=false", payload: { operations } },
-    { method: "DELETE", url: "/v1/kv?all=true&atomic=false" },
-  ] as const;
-  for (const [at, request] of requests.entries()) {
-    const rejected = await api.send({ ...request, headers: { "idempotency-key": "once" } });
-    assert.equal(problemOf(rejected).code, "UNSUPPORTED_HEADER");
-    assert.equal((await api.send(request)).json().revision, at + 1);
-  }
-});
