@@ -174,24 +174,7 @@ export {
   toBound,
   toInterval,
 } from "./shard/intervals.ts";
-export {
-  type Decision,
-  type Guard,
-  KEY_ORDER_SUB,
-  type LeaseHost,
-  type Ledger,
-  ledgerOf,
-  needsStamp,
-  type OrderedWrite,
-  type Part,
-  type PreparedPart,
-  participantOf,
-  type QueuedDecision,
-  type Reservation,
-  type Stamp,
-  unstamped,
-  type Vote,
-} from "./shard/ledger.ts";
+export { KEY_ORDER_SUB, ledgerOf, needsStamp, participantOf, unstamped } from "./shard/ledger.ts";
 export { partitionOf } from "./shard/partitions.ts";
 export { fingerprintOf, newestMap, type RestoredShards, restoreShards } from "./shard/restore.ts";
 export type {
@@ -227,8 +210,10 @@ export type {
   ComparisonOperator,
   Condition,
   CopiedBatch,
+  Decision,
   DeleteOperation,
   Growth,
+  Guard,
   IdempotencyMark,
   IdempotencyRecord,
   ImportCommand,
@@ -239,17 +224,25 @@ export type {
   KvRecord,
   Lease,
   LeaseEnd,
+  LeaseHost,
   LeaseRef,
+  Ledger,
   MetadataComparison,
+  OrderedWrite,
+  Part,
+  PreparedPart,
   PutOperation,
+  QueuedDecision,
   RangeLimits,
   RecordMetadata,
   ReencryptedValue,
   Reencryption,
+  Reservation,
   RetryableCommand,
   Revision,
   SealingKey,
   ShardStep,
+  Stamp,
   StampedCommand,
   StoredLease,
   StoredRecord,
@@ -258,6 +251,7 @@ export type {
   Transaction,
   TransactionOperation,
   TransactionPut,
+  Vote,
 } from "./types.ts";
 export { LEASE_ID_MAX, NO_LEASE, toRevision } from "./types.ts";
 export { endsBefore, isEmptySpan, nextKey, WriteSet, type Written } from "./write-set.ts";

@@ -95,7 +95,7 @@ export class Shards implements Router, OtherShards {
     if (shard === 0) {
       steps.push(() => this.#coordinator.step());
       steps.push(() => this.backups.endOverduePause());
-      steps.push(() => confirmDecisions(this.options, topology));
+      steps.push(() => confirmDecisions(this.options, topology.shards));
     } else {
       const participant = new Participant(this.options, topology);
       steps.push(() => participant.expireParts());
@@ -132,7 +132,7 @@ export class Shards implements Router, OtherShards {
   onApplied(): void {
     this.#usage = null;
     this.#host.onApplied();
-    hurryDecisions(this.options, this.topology);
+    hurryDecisions(this.options, this.topology.shards);
     const { sharding } = this.options.driver().position().state.settings;
     if (sharding === this.#applied && this.topology.own.position.index > 0) return;
     this.#applied = sharding;
@@ -252,7 +252,7 @@ export class Shards implements Router, OtherShards {
     this.#host.tick();
     this.#publish();
     this.topology.tick();
-    hurryDecisions(this.options, this.topology);
+    hurryDecisions(this.options, this.topology.shards);
   }
 
   /** Brings an idle shard's log up to the store's revision, once a second. */

@@ -10,7 +10,7 @@ import { applyArchiveStep, changesData } from "../archive.ts";
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
 import { acceptsWrites, isParticipant, isSharded } from "../shard/fence.ts";
 import { keyInterval, LAST, toBound, toInterval } from "../shard/intervals.ts";
-import { isDecision, needsStamp, type Part } from "../shard/ledger.ts";
+import { isDecision, needsStamp } from "../shard/ledger.ts";
 import type { Interval } from "../shard/types.ts";
 import { allComparisons, allOperations, allPuts } from "../transaction-tree.ts";
 import type {
@@ -18,6 +18,7 @@ import type {
   CommandFailure,
   CommandResult,
   KeySpan,
+  Part,
   PlainCommand,
   Revision,
   Transaction,

@@ -1,11 +1,6 @@
 /** How shard 0 queues decisions for the other shards (shard/ledger.ts). */
-import {
-  type Decision,
-  type Ledger,
-  ledgerOf,
-  type Participant,
-  participantOf,
-} from "../shard/ledger.ts";
+import { ledgerOf, participantOf } from "../shard/ledger.ts";
+import type { Decision, Ledger, Participant } from "../types.ts";
 import { type EffectSink, nextRevision, type StateView } from "./state.ts";
 
 export interface Applying {

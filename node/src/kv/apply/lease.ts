@@ -5,11 +5,13 @@
  */
 import { isSharded, owns } from "../shard/fence.ts";
 import { hasKey, keyInterval, toBound } from "../shard/intervals.ts";
-import { type Decision, type HostedLease, KEY_ORDER_SUB, SUBS_PER_SHARD } from "../shard/ledger.ts";
+import { KEY_ORDER_SUB, SUBS_PER_SHARD } from "../shard/ledger.ts";
 import type {
   Command,
   CommandFailure,
   CommandResult,
+  Decision,
+  HostedLease,
   LeaseEnd,
   LeaseRef,
   PutOperation,

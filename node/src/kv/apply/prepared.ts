@@ -4,16 +4,16 @@
  */
 import { acceptsWrites } from "../shard/fence.ts";
 import { keyInterval, merged, overlapsAny, toInterval } from "../shard/intervals.ts";
-import {
-  type Decision,
-  type LeaseUse,
-  ledgerOf,
-  type Part,
-  type ParticipantStep,
-  type PartSummary,
-  type PreparedPart,
-} from "../shard/ledger.ts";
+import { ledgerOf } from "../shard/ledger.ts";
 import type { Interval } from "../shard/types.ts";
+import type {
+  Decision,
+  LeaseUse,
+  Part,
+  ParticipantStep,
+  PartSummary,
+  PreparedPart,
+} from "../types.ts";
 import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
 import { growsTooMuch, growthOf } from "./growth.ts";

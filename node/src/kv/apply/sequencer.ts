@@ -3,13 +3,8 @@
  * that must happen on several shards at one revision (docs/internals/sharding.md).
  */
 import { commonPrefix } from "../shard/intervals.ts";
-import {
-  type Decision,
-  type HostedLease,
-  participantOf,
-  type Reservation,
-  type SequencerStep,
-} from "../shard/ledger.ts";
+import { participantOf } from "../shard/ledger.ts";
+import type { Decision, HostedLease, Reservation, SequencerStep } from "../types.ts";
 import { type ClusterSettings, type CommandResult, type Revision, toRevision } from "../types.ts";
 import { type Applying, changeParticipants, decide } from "./decisions.ts";
 import { isGranted } from "./lease.ts";

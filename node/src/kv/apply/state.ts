@@ -3,7 +3,6 @@
 import type { StoredEvent } from "../codec/event.ts";
 import type { EventPosition } from "../engine-layout.ts";
 import type { ReencryptionView } from "../reencryption.ts";
-import type { PreparedPart, QueuedDecision } from "../shard/ledger.ts";
 import type {
   ClusterSettings,
   CommandFailure,
@@ -11,6 +10,8 @@ import type {
   IdempotencyMark,
   KvRecord,
   LeaseEnd,
+  PreparedPart,
+  QueuedDecision,
   RecordMetadata,
   Revision,
   StoredLease,

@@ -5,7 +5,6 @@
  * It returns no keys. The node that received the request builds the response from the history
  * (service/kv/transaction-results.ts), so reads cost the other replicas nothing. Pure.
  */
-import type { OrderedWrite } from "../shard/ledger.ts";
 import type {
   Command,
   CommandFailure,
@@ -14,6 +13,7 @@ import type {
   ComparisonOperator,
   KeySpan,
   MetadataComparison,
+  OrderedWrite,
   PutOperation,
   RangeLimits,
   RecordMetadata,

@@ -20,6 +20,7 @@ import {
 } from "../../codec/index.ts";
 import type {
   Decision,
+  Growth,
   Guard,
   HostedLease,
   LeaseHost,
@@ -30,12 +31,13 @@ import type {
   Participant,
   PartSummary,
   PreparedPart,
+  PutOperation,
   QueuedDecision,
   Reservation,
+  ShardStep,
   Stamp,
   Vote,
-} from "../shard/ledger.ts";
-import type { Growth, PutOperation, ShardStep } from "../types.ts";
+} from "../types.ts";
 import { key, leaseOfPut } from "./fields.ts";
 import { markFormat } from "./idempotency.ts";
 import { resultFormat } from "./result.ts";

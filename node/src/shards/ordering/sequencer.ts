@@ -2,8 +2,8 @@
 import { changesParticipant, isDeposed, participantOf, type Reservation } from "../../kv/index.ts";
 import { codeOf, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
 import type { ShardsOptions } from "../ports.ts";
-import type { Topology } from "../routing/topology.ts";
 import type { RequestOf, ResponseOf } from "../rpc/calls.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
 
 /** Maximum decisions in one response. A shard that has more to apply calls again. */
 const DECISIONS_MAX = 256;
@@ -72,7 +72,7 @@ function grant(
 }
 
 /** On the leader of shard 0: asks each shard that has a new decision to fetch it. */
-export function hurryDecisions(options: ShardsOptions, { shards }: Topology): void {
+export function hurryDecisions(options: ShardsOptions, shards: readonly ShardClient[]): void {
   const { raft, state } = options.driver().position();
   if (state.settings.ledger === undefined || raft.role !== "leader") return;
   for (const shard of shards) shard.hurry(participantOf(state.settings, shard.number).latest);
@@ -81,7 +81,7 @@ export function hurryDecisions(options: ShardsOptions, { shards }: Topology): vo
 /** On the leader of shard 0: deletes the decisions that their shards have applied. */
 export async function confirmDecisions(
   { driver, runtime }: ShardsOptions,
-  { shards, own }: Topology,
+  shards: readonly ShardClient[],
 ): Promise<boolean> {
   let hasMore = false;
   for (const { number: shard, position } of shards.slice(1)) {
@@ -90,7 +90,7 @@ export async function confirmDecisions(
       .map(({ revision }) => revision)
       .filter((revision) => revision <= position.revision);
     if (revisions.length === 0) continue;
-    const result = await own.step({ type: "confirm", shard, revisions }).catch(tolerate);
+    const result = await shards[0]?.step({ type: "confirm", shard, revisions }).catch(tolerate);
     hasMore ||= result?.type === "settings" && revisions.length === CONFIRMED_MAX;
   }
   if (!hasMore) await sleep(runtime, CONFIRM_MS);
