@@ -65,7 +65,7 @@ export class ShardedStore {
     return { clusterId, members: members.map(({ name, peerAddress }) => ({ name, peerAddress })) };
   }
 
-  /** Configures sharding. By default, top-level directories are partitions, without balancing. */
+  /** Configures sharding. By default, nothing moves unless a test asks for it. */
   async configure(
     count: number = this.shards.length,
     request: Partial<ShardingRequest> = {},
@@ -75,7 +75,6 @@ export class ShardedStore {
     );
     await this.via(0).admin.configureShards(
       {
-        prefixes: [""],
         shards,
         balance: false,
         retainMs: 0,

@@ -43,10 +43,11 @@ async function output(line: string): Promise<string> {
 scenario("kv shards moves a prefix, and shows where keys are", async () => {
   await output("put users/anna/name Anna");
   assert.equal(await output("shards move users/anna/ 1"), '"users/anna/" is on shard 1\n');
-  assert.equal(await output("shards which users/anna/x"), 'shard 1, partition "users/anna/"\n');
-  assert.equal(await output("shards which other --json"), '{"partition":null,"shard":0}\n');
+  assert.equal(await output("shards which users/anna/x"), 'shard 1\n');
+  assert.equal(await output("shards which other --json"), '{"shard":0}\n');
   assert.match(await output("shards"), /^"users\/anna\/" to "users\/anna0" +1 /m);
-  assert.match((await kv("shards move users/anna/n 0")).err, /would cut the partition/);
+  assert.equal(await output("shards move users/anna/x 0"), '"users/anna/x" is on shard 0\n');
+  await output("shards move users/anna/x 1");
   assert.match((await kv("shards cancel")).err, /no move is running/);
 });
 

@@ -10,7 +10,7 @@ import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 
 const store = new ShardedStore(3, { nodes: 1, servesEtcd: true });
 const SHARDS = [0, 1, 2];
-const [INVALID_ARGUMENT, UNAVAILABLE] = [3, 14];
+const UNAVAILABLE = 14;
 let token = "";
 
 before(() =>
@@ -119,22 +119,21 @@ scenario(
   },
 );
 
-scenario("Txn and DeleteRange over two partitions are InvalidArgument", async () => {
+scenario("a Txn compares a key on one shard, and reads and writes keys on the others", async () => {
   using client = gateway(2);
-  const [one, other] = [base64("a1/k"), base64("a2/k")];
-  const write = { request_put: { key: one } };
-  for (const [route, body] of [
-    ["kv/txn", { success: [write, { request_put: { key: other } }] }],
-    ["kv/txn", { compare: [{ key: other, target: "CREATE" }], success: [write] }],
-    ["kv/txn", { success: [one, other].map((key) => ({ request_range: { key } })) }],
-    ["kv/deleterange", { key: one, range_end: other }],
-  ] as const) {
-    const { code, message } = await client.call(route, body);
-    assert.equal(code, INVALID_ARGUMENT);
-    assert.match(message, /CROSS_PARTITION/);
-  }
-  assert.equal(await store.via(0).get("a1/k"), null);
-  assert.equal((await client.call("kv/txn", { success: [write] })).succeeded, true);
+  const [guard, one, other] = ["b/guard", "a/t", "c/t"].map(base64);
+  const txn = {
+    compare: [{ key: guard, target: "CREATE", result: "GREATER", create_revision: 0 }],
+    success: [{ request_put: { key: other } }, { request_put: { key: one } }],
+    failure: [{ request_range: { key: one, range_end: other, count_only: true } }],
+  };
+  assert.notEqual((await client.call("kv/txn", txn)).succeeded, true);
+  assert.equal(await store.via(0).get("a/t"), null);
+  await put("b/guard");
+  const { succeeded, header } = await client.call("kv/txn", txn);
+  assert.equal(succeeded, true);
+  for (const key of ["a/t", "c/t"])
+    assert.equal((await store.via(1).get(key))?.modRevision, Number(header.revision));
 });
 
 scenario(
@@ -157,7 +156,8 @@ scenario(
     const move = async (): Promise<void> => {
       for (const shard of [1, 2, 0]) {
         await store.move("l/", shard);
-        await eventually("the lock is taken there", () => Number(tokens.at(-1)) % 16 === shard);
+        const taken = tokens.length;
+        await eventually("the lock is taken there", () => tokens.length > taken + 1);
       }
     };
     const moving = move().finally(() => {
@@ -173,12 +173,10 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
   for (const key of ["a/w", "c/w"]) await stream.create(key);
   await whileDown(2, async () => {
     await stream.receives("a/w");
-    assert.match((await stream.create("c/new")).cancelReason, /SHARD_UNAVAILABLE: shard 2/);
+    assert.equal((await stream.create("c/new")).canceled, false);
     await stream.receives("a/w");
-    // A stream whose only watch needs the unavailable shard must fail, so that its client retries.
-    await assert.rejects(watchStream(client).create("c/new"), /SHARD_UNAVAILABLE/);
   });
-  await stream.receives("c/w");
+  for (const key of ["c/w", "c/new"]) await stream.receives(key);
 });
 
 scenario(

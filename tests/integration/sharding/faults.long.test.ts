@@ -16,7 +16,6 @@ import { LOCK, type TakeLock } from "../linearizability/lock-contest.test-kit.ts
 import type { Operation } from "../linearizability/operation.test-kit.ts";
 import { PlainClient } from "../linearizability/plain-client.test-kit.ts";
 import { settings } from "../linearizability/site.test-kit.ts";
-import { PREFIX } from "../linearizability/workload.test-kit.ts";
 import { faultsBetweenShards, faultsWithinShard } from "./faults.test-kit.ts";
 import { PARTITIONS, Round, type RoundClients } from "./round.test-kit.ts";
 
@@ -133,7 +132,7 @@ async function playRounds(clients: RoundClients): Promise<void> {
 test("reads, writes, lists, watches and locks stay correct during faults and moves of keys between shards", () =>
   store.check(async () => {
     await store.form();
-    await store.configure(3, { prefixes: ["", PREFIX] });
+    await store.configure();
     await recovered();
     const clients = await connect();
     for (const key of BULK_KEYS) await clients.product.put(key, bulkValue(key));

@@ -35,18 +35,23 @@ async function http(shard: number, path: string, init: RequestInit = {}): Promis
   return await fetch(`${address}${path}`, { ...init, headers: { ...init.headers, authorization } });
 }
 
-scenario(
-  "a node of any shard serves any key, and a write's revision modulo 16 is the number of the key's shard",
-  async () => {
-    for (const via of SHARDS) {
-      for (const [owner, key] of ["a/1", "b/1", "c/1"].entries()) {
-        assert.equal((await store.via(via).put(key, `${via}`)).revision % 16, owner);
-        for (const other of SHARDS)
-          assert.equal((await store.via(other).get(key))?.text(), `${via}`);
+scenario("a node of any shard serves any key, and revisions follow real time", async () => {
+  let latest = 0;
+  for (const via of SHARDS) {
+    for (const key of ["c/1", "b/1", "a/1"]) {
+      const { revision } = await store.via(via).put(key, `${via}`);
+      assert.ok(revision > latest, `${revision} follows ${latest}`);
+      latest = revision;
+      for (const other of SHARDS) {
+        assert.equal((await store.via(other).get(key))?.text(), `${via}`);
+        for (const prefix of ["a/", "b/", "c/"]) {
+          const { value: page } = await store.via(other).pages({ prefix }).next();
+          assert.ok(page && page.revision >= revision, `a list of ${prefix} covers ${key}`);
+        }
       }
     }
-  },
-);
+  }
+});
 
 scenario(
   "a paginated list across shards reads one consistent revision, and supports counts and delimiters",
@@ -67,17 +72,20 @@ scenario(
   },
 );
 
-scenario(
-  "an atomic request that spans two key partitions is rejected, even if both are on the same shard",
-  async () => {
-    const puts = ["b1/k", "b2/k"].map((key) => ({ type: "put", key, value: "" }) as const);
-    const rejection = { code: "CROSS_PARTITION", message: /"b1\/" and "b2\/"/ };
-    await assert.rejects(store.via(0).batch(puts), rejection);
-    await assert.rejects(store.via(1).txn({ do: puts }), rejection);
-    await assert.rejects(store.via(2).deleteRange({ prefix: "b" }), { code: "CROSS_PARTITION" });
-    assert.deepEqual(await listed(store.via(0), { prefix: "b" }), ["b/1=2"]);
-  },
-);
+scenario("a batch and a range delete over all shards each take one revision", async () => {
+  const keys = ["c/t", "a/t", "b/t"];
+  const puts = keys.map((key) => ({ type: "put", key, value: "" }) as const);
+  const { revision } = await store.via(1).batch(puts);
+  for (const key of keys) assert.equal((await store.via(2).get(key))?.modRevision, revision);
+  const before = await listed(store.via(0), {});
+  const deletion = await store.via(2).deleteRange({ start: "a/t", end: "c/u" });
+  assert.deepEqual(await listed(store.via(1), {}), ["a/1=2"]);
+  assert.deepEqual(await listed(store.via(1), { revision: deletion.revision - 1 }), before);
+  const events: string[][] = [];
+  for await (const { changes } of store.via(1).watch({ prefix: "", revision }))
+    if (events.push(changes.map(({ key }) => Buffer.from(key).toString())) === 2) break;
+  assert.deepEqual(events, [keys, ["a/t", "b/1", "b/t", "c/1", "c/2", "c/t"]]);
+});
 
 scenario("a range that moves there and back keeps its records and its whole history", async () => {
   const client = store.via(2);
@@ -151,22 +159,16 @@ scenario(
 );
 
 scenario(
-  "invalid partition prefixes, and range moves that split a partition or name an unknown shard, are rejected",
+  "a move to an unknown shard, and a shard whose node has another's name, are rejected",
   async () => {
     const { admin } = store.via(1);
     const invalid = (message: RegExp) => ({ code: "SHARDING_INVALID", message });
-    await assert.rejects(
-      admin.moveRange({ prefix: "a/1", shard: 1 }),
-      invalid(/cut the partition "a\/"/),
-    );
     await assert.rejects(admin.moveRange({ prefix: "a/", shard: 3 }), invalid(/no shard 3/));
-    await assert.rejects(store.configure(3, { prefixes: [] }), invalid(/at least one prefix/));
-    await assert.rejects(store.configure(3, { prefixes: ["", "a/b/"] }), invalid(/would cut/));
     const namesake = { ...(await store.addressOf(0)), clusterId: "f".repeat(32) };
     const shards = [await store.addressOf(1), await store.addressOf(2), namesake];
     await assert.rejects(store.configure(3, { shards }), invalid(/two nodes are called/));
     await assert.rejects(admin.cancelMove(), { code: "SHARDING_CONFLICT" });
-    assert.partialDeepStrictEqual(await admin.shards(), { prefixes: [""], settled: true });
+    assert.partialDeepStrictEqual(await admin.shards(), { settled: true });
   },
 );
 
@@ -185,7 +187,7 @@ scenario("a write that reaches its shard after its deadline has no effect", asyn
 });
 
 scenario(
-  "with shard 0 down, other shards restart, serve, and deduplicate a write retried after its key moved",
+  "without shard 0 no shard accepts writes, and afterwards a write retried after its key moved is deduplicated",
   async () => {
     const put = { method: "PUT", headers: { "idempotency-key": "once" } };
     const etag = (await http(0, "/v1/kv/i/k", put)).headers.get("etag");
@@ -193,15 +195,18 @@ scenario(
     for (const node of store.nodes) await node.kill();
     for (const node of store.nodes.slice(1)) node.start();
     for (const shard of store.shards.slice(1)) await shard.areReady();
-    await eventually("shard 2 reaches shard 1", () => store.via(2).get("i/k"));
-    assert.equal((await http(2, "/v1/kv/i/k", put)).headers.get("etag"), etag);
     const unavailable = { code: "SHARD_UNAVAILABLE", message: /shard 0/ };
-    await assert.rejects(store.via(1).put("a/1", ""), unavailable);
-    await assert.rejects(listed(store.via(2), {}), unavailable);
+    await Promise.all([
+      assert.rejects(store.via(1).put("i/rejected", ""), unavailable),
+      assert.rejects(store.via(1).get("i/k"), unavailable),
+      assert.rejects(listed(store.via(2), {}), unavailable),
+    ]);
     store.nodes[0]?.start();
     await store.shard(0).areReady();
     for (const via of SHARDS)
       await eventually("all shards serve", () => listed(store.via(via), {}));
+    assert.equal((await http(2, "/v1/kv/i/k", put)).headers.get("etag"), etag);
+    assert.deepEqual(await listed(store.via(2), { prefix: "i/" }), ["i/k="]);
   },
 );
 

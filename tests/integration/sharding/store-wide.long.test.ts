@@ -1,4 +1,4 @@
-/** What all shards must agree on: quotas, encryption keys, the audit log, prefixes and balance. */
+/** What all shards must agree on: quotas, encryption keys, the audit log and balance. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -178,14 +178,14 @@ scenario(
 scenario(
   "a shard that was down during a compaction compacts its history when it returns",
   {},
-  async (store, [home]) => {
-    const old = await store.via(0).put("a/k", "old");
-    await store.via(1).pages().next();
-    await home.kill();
-    await store.via(1).compact((await store.via(1).put("b/k", "v")).revision);
-    home.start();
-    const read = () => store.via(0).get("a/k", { revision: old.revision });
-    await eventually("shard 0 has compacted", () =>
+  async (store, [, other]) => {
+    const old = await store.via(0).put("b/k", "old");
+    await store.via(0).put("b/k", "new");
+    await other.kill();
+    await store.via(0).compact((await store.via(0).put("a/k", "v")).revision);
+    other.start();
+    const read = () => store.via(0).get("b/k", { revision: old.revision });
+    await eventually("shard 1 has compacted", () =>
       read().then(
         () => false,
         ({ code }) => code === "REVISION_COMPACTED",
@@ -195,17 +195,16 @@ scenario(
 );
 
 scenario(
-  "removing a partition prefix moves its keys to shard 0, where one atomic batch can write them",
+  "a range that is rewritten faster than it's copied still moves",
   {},
   async (store) => {
-    await store.via(0).put("b/k", "v");
-    const { ranges } = await store.configure(2, { prefixes: ["users/"] });
-    assert.deepEqual(
-      ranges.map(({ shard }) => shard),
-      [0],
-    );
-    await store.via(0).batch([...puts("a/", 1), ...puts("b/", 1), ...puts("z/", 1)]);
-    assert.equal((await store.via(1).get("b/k"))?.text(), "v");
+    const value = "v".repeat(200_000);
+    const rewrite = () =>
+      Promise.all(Array.from({ length: 32 }, (_, at) => store.via(0).put(`m/${at}`, value)));
+    await rewrite();
+    await underWrites(rewrite, async () => {
+      for (const shard of [1, 0]) await store.move("m/", shard);
+    });
   },
 );
 
