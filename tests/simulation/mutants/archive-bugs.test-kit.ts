@@ -60,12 +60,18 @@ export const archiveBugs: readonly Mutant[] = [
     caughtBy: { ...violates("restorable", "exact", "once", "layout"), isSharded: true },
   },
   {
-    bug: "a restore undoes a move that the target hasn't adopted at its revision",
+    bug: "a restore to a time cuts each shard's log by its own clock",
     seenIn,
-    edits: [{ file: "archive/read/layout.ts", find: ": finishMoves(states)", replace: ": states" }],
+    edits: [
+      {
+        file: "archive/read/layout.ts",
+        find: "await commonTarget(asked)",
+        replace: "asked.target",
+      },
+    ],
     caughtBy: byUnit(
       "node/src/archive/read/layout.test.ts",
-      "a restore gives a half-moved key range to its destination shard, even if other shards have unfinished moves",
+      "a restore to a time takes all shards to shard 0's revision at that time, if all have archived it",
     ),
   },
   {

@@ -1,4 +1,4 @@
-/** Mutants that each break one rule of a move (docs/internals/sharding.md) or of its storage. */
+/** Mutants that each break one rule of sharding (docs/internals/sharding.md) or of its storage. */
 import { PROPERTIES } from "../sharding/oracle.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
 import type { BySimulation, Edit, Mutant } from "./mutant.test-kit.ts";
@@ -6,6 +6,10 @@ import type { BySimulation, Edit, Mutant } from "./mutant.test-kit.ts";
 const STEPS = "kv/apply/shard.ts";
 const FENCE = "kv/shard/fence.ts";
 const PLAN = "shards/moves/plan.ts";
+const APPLY = "kv/apply/apply.ts";
+const SEQUENCER = "kv/apply/sequencer.ts";
+const STAMPER = "shards/ordering/stamper.ts";
+const ORDER = "the order of revisions";
 const PROTOCOL = "the move protocol";
 /** The source cited by mutants that break the protocol for moving key ranges between shards. */
 const REPLACED = "the move protocol, ADR 13";
@@ -29,42 +33,152 @@ function violates(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation 
   };
 }
 
+/** Like `violates`, for a bug that needs an election while the old leader keeps running. */
+function violatesInElection(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation {
+  const expected = violates(...names);
+  const faults = ["isolate", "split", "oneWay"] as const;
+  const cluster = { votersWanted: 3, machines: 3, faults, faultEveryUs: 1_000_000 };
+  return { ...expected, scenario: { ...expected.scenario, ...cluster } };
+}
+
 function edit(file: string, find: string, replace = ""): Edit {
   return { file, find, replace };
 }
 
+const orderBugs: readonly Mutant[] = [
+  {
+    bug: "a shard numbers its writes by itself",
+    seenIn: ORDER,
+    edits: [edit(STAMPER, "let { revision } = grant;", "let { revision } = this.#state();")],
+    caughtBy: violates("order", "header", "closed"),
+  },
+  {
+    bug: "a read reports its own shard's last revision",
+    seenIn: ORDER,
+    edits: [edit("shards/host.ts", "revision: Math.max(closed, revision)", "revision")],
+    caughtBy: violates("header"),
+  },
+  {
+    bug: "a write uses a revision that was reserved before it arrived",
+    seenIn: ORDER,
+    edits: [
+      edit(STAMPER, "{ term, count, watermark }", "{ term, count: count + 1, watermark }"),
+      edit(
+        STAMPER,
+        "let { revision } = grant;",
+        `let revision = count === 1 && tenure.spare || grant.revision;
+        tenure.spare = grant.revision + count;`,
+      ),
+    ],
+    caughtBy: violates("order", "header", "closed"),
+  },
+  {
+    bug: "a stamp is valid in a later term",
+    seenIn: ORDER,
+    edits: [edit(APPLY, "stamp.term !== view.term || ")],
+    caughtBy: violatesInElection("closed"),
+  },
+  {
+    bug: "shard 0 lets a deposed leader close a revision",
+    seenIn: ORDER,
+    edits: [edit(SEQUENCER, "term < known.term && replacesTerm !== known.term", "false")],
+    caughtBy: violatesInElection("past", "closed", "watch", "serial"),
+  },
+  {
+    bug: "a revision is closed before the earlier writes are applied",
+    seenIn: ORDER,
+    edits: [edit(STAMPER, "closing = tenure.settled.then", "closing = Promise.resolve().then")],
+    caughtBy: violates("past", "closed", "watch"),
+  },
+  {
+    bug: "a revision is closed although an earlier write's outcome is unknown",
+    seenIn: ORDER,
+    edits: [edit(STAMPER, "Math.max(after, tenure.unknown)", "after")],
+    caughtBy: violates("past", "closed", "watch"),
+  },
+  {
+    bug: "a list reads at the highest revision that one of its shards has closed",
+    seenIn: ORDER,
+    edits: [
+      edit("shards/routing/reads.ts", "Math.min(...shards.map(", "Math.max(...shards.map("),
+      edit("shards/routing/reads.ts", "await piece.shard.reach(revision);"),
+    ],
+    caughtBy: violates("past", "closed"),
+  },
+  {
+    bug: "a reservation for writes omits the decisions before it",
+    seenIn: ORDER,
+    edits: [
+      edit(
+        "shards/ordering/sequencer.ts",
+        "(latest <= applied)",
+        "(latest <= applied || count > 0)",
+      ),
+    ],
+    caughtBy: violates("atomic", "serial", "ends"),
+  },
+  {
+    bug: "a write overtakes a decision whose proposal was rejected",
+    seenIn: ORDER,
+    edits: [edit(APPLY, "stamp.after <= view.revision && ")],
+    caughtBy: violates("atomic", "serial"),
+  },
+  {
+    bug: "a shard releases an overdue part without telling shard 0",
+    seenIn: ORDER,
+    edits: [edit(STAMPER, 'step.type === "expire" ? step.watermark : 0', "0")],
+    caughtBy: violates("atomic", "serial"),
+  },
+  {
+    bug: "shard 0 commits a write whose part was released",
+    seenIn: ORDER,
+    edits: [edit(SEQUENCER, "shards.some(isReleased)", "false")],
+    caughtBy: violates("atomic", "serial"),
+  },
+  {
+    bug: "a write ignores the locks of a prepared part",
+    seenIn: ORDER,
+    edits: [edit(APPLY, "isLocked(view, intervals)", "false")],
+    caughtBy: violates("atomic", "serial"),
+  },
+  {
+    bug: "a transaction commits after the lease of a compared key has ended",
+    seenIn: ORDER,
+    edits: [edit(SEQUENCER, "ended.some(({ isRequired }) => isRequired)", "false")],
+    caughtBy: violates("atomic", "serial"),
+  },
+  {
+    bug: "a range is handed over while a prepared part has a lock in it",
+    seenIn: ORDER,
+    edits: [edit(STEPS, "isLocked(view, [move]) ? null : revision", "revision")],
+    caughtBy: violates("nothingLost"),
+  },
+];
+
 export const shardingBugs: readonly Mutant[] = [
+  ...orderBugs,
   {
     bug: "the target adopts a range that the source hasn't released",
     seenIn: PROTOCOL,
-    edits: [
-      edit(
-        PLAN,
-        'at(move.from, {\n    type: "release",\n    move,',
-        'at(own.shard, { type: "adopt", move: move.id, until: copiedRevision,',
-      ),
-    ],
+    edits: [edit(STEPS, '    [move.from, { type: "release", move, size }],\n')],
     caughtBy: violates("oneOwner"),
   },
   {
     bug: "the source releases a range before its last changes are copied",
     seenIn: PROTOCOL,
-    edits: [
-      edit(PLAN, "copiedRevision < source.frozen.revision", "false"),
-      edit(STEPS, "copiedRevision < frozen.revision", "false"),
-    ],
+    edits: [edit(PLAN, "cursor.revision <= settledAt", "false")],
     caughtBy: violates("nothingLost"),
   },
   {
     bug: "only the router checks who owns a key",
     seenIn: PROTOCOL,
-    edits: [edit("kv/apply/apply.ts", "if (isFenced)", "if (false)")],
+    edits: [edit(APPLY, "if (isFenced)", "if (false)")],
     caughtBy: violates("nothingLost"),
   },
   {
-    bug: "the end of a lease deletes frozen keys",
+    bug: "the target keeps its copies of the keys of a lease that has ended",
     seenIn: PROTOCOL,
-    edits: [edit(FENCE, "(frozen !== null && hasKey(frozen, key)) || ")],
+    edits: [edit("kv/apply/lease.ts", "sink.load(key, undefined, record);")],
     caughtBy: violates("nothingLost"),
   },
   {
@@ -74,16 +188,22 @@ export const shardingBugs: readonly Mutant[] = [
     caughtBy: violates("nothingLost"),
   },
   {
-    bug: "the target adopts a range without advancing its revision",
+    bug: "the source thaws a range without telling shard 0",
     seenIn: PROTOCOL,
-    edits: [edit(STEPS, "  advance(context, until);\n")],
-    caughtBy: violates("forward", "closed", "watch", "past"),
+    edits: [edit(STAMPER, "return step.revision + 1;", "return 0;")],
+    caughtBy: violates("nothingLost", "oneOwner"),
   },
   {
     bug: "a tenure ends at the revision of the freeze",
     seenIn: PROTOCOL,
-    edits: [edit(STEPS, "advancePast(context, targetRevision)", "frozen.revision")],
-    caughtBy: violates("closed", "past"),
+    edits: [
+      edit(
+        STEPS,
+        "{ move: move.id, until, target:",
+        "{ move: move.id, until: state.frozen.revision, target:",
+      ),
+    ],
+    caughtBy: violates("closed", "past", "watch", "progress"),
   },
   {
     bug: "idempotency records don't move with their keys",

@@ -1,7 +1,9 @@
 /**
  * The reference history that an unsharded store would have. It records each change when it commits,
  * and ignores which shard owns a key. Every shard's records and every response must agree with it.
+ * Together, the checks amount to strict serializability in the order of the revisions.
  */
+import assert from "node:assert/strict";
 import { inspect, isDeepStrictEqual } from "node:util";
 import {
   type Command,
@@ -11,6 +13,7 @@ import {
   type Interval,
   type KvRecord,
   keyInterval,
+  type Part,
   type Revision,
   type StoredEvent,
   toBound,
@@ -21,8 +24,10 @@ import type { ScanRequest, ScanResult } from "../../../node/src/replica/index.ts
 import { ReferenceState, type Version } from "../../../node/testing/mvcc/reference-state.ts";
 import { sameRecord } from "../checks/model.test-kit.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
+import { type Change, SERIAL, SerialHistory } from "./serial-history.test-kit.ts";
 
 export const PROPERTIES = {
+  ...SERIAL,
   oneOwner: "at most one owner serves a key",
   nothingLost: "no acknowledged write is lost",
   forward: "a key's revision never goes back",
@@ -31,10 +36,11 @@ export const PROPERTIES = {
   watch: "a watch sees each change once",
   past: "a read in the past is right",
   ends: "a move can always end",
-  unique: "no two shards use one revision",
+  order: "a write's revision is unique, and above all before its start",
+  header: "a response's revision covers all writes before its start",
+  unlocks: "every prepared part and every decision ends",
   linearizable: "requests are linearizable",
   intact: "an intact disk never looks corrupt",
-  leaseHolds: "a key lives as long as its lease",
   leaseEnds: "a key ends with its lease",
 } as const;
 
@@ -48,16 +54,39 @@ export const ID_BYTES = 16;
 
 type Page = Extract<ScanResult, { readonly type: "page" }>;
 
-interface Change {
-  readonly key: string;
+/** A command with ranges may have no value, so its `keysMax` is this number plus its ID. */
+export const KEYS_MAX_BASE = 1000;
+
+interface Event extends Change {
   readonly revision: Revision;
-  readonly record: KvRecord | undefined;
+  readonly sub: number;
+}
+
+export function toId(number: number): string {
+  return `${number}`.padStart(ID_BYTES, "0");
 }
 
 /** Returns the ID of the client request behind a command, or null for other commands. */
 export function requestIdOf(command: Command): string | null {
   if (command.type === "idempotent") return toBound(command.mark.id);
-  return command.type === "put" ? toBound(command.value.subarray(0, ID_BYTES)) : null;
+  if ("keysMax" in command) return toId(command.keysMax - KEYS_MAX_BASE);
+  const operations = command.type === "batch" ? command.operations : [command];
+  for (const one of operations)
+    if (one.type === "put") return toBound(one.value.subarray(0, ID_BYTES));
+  return null;
+}
+
+/** Returns the ID of the request that a part belongs to, or null if only another part tells it. */
+export function requestIdOfPart({ keysMax, writes }: Part): string | null {
+  const put = writes.map(({ write }) => write).find((write) => write.type === "put");
+  if (put !== undefined) return toBound(put.value.subarray(0, ID_BYTES));
+  return keysMax < 2 ** 24 ? toId(keysMax - KEYS_MAX_BASE) : null;
+}
+
+function changesKeys(result: CommandResult): boolean {
+  if (result.type === "deleted") return result.count > 0;
+  if (result.type === "batch") return result.puts + result.deletes > 0;
+  return result.type === "transaction" ? result.changes > 0 : result.type === "put";
 }
 
 function keysIn(interval: Interval): readonly string[] {
@@ -70,6 +99,10 @@ function describePage({ rows, groups, more, count }: Page): string {
 }
 
 export class Oracle {
+  /** The highest revision that any shard has committed. No response so far had a higher one. */
+  revision = 1;
+  /** The request behind each attempt to write to several shards. */
+  readonly attempts: Map<number, string> = new Map();
   /** The highest compaction revision of any shard. */
   compactRevision = 0;
   /** The live leases: their grant is committed, and their end isn't. */
@@ -77,10 +110,17 @@ export class Oracle {
   /** Requests whose idempotency record has expired, because a clock has jumped. */
   readonly expired: Set<string> = new Set();
   readonly #state = new ReferenceState();
-  readonly #changes: Change[] = [];
+  readonly #changes: Event[] = [];
+  readonly #history = new SerialHistory();
+  /** Each write, and the store's revision when it was first sent. */
+  readonly #requests = new Map<string, { readonly command: Command; readonly floor: number }>();
+  /** The lease that has ended at each such revision, oldest first. */
+  readonly #leaseEnds = new Map<Revision, bigint>();
+  /** The deletions that `handOver` has recorded, and that their shard has yet to apply. */
+  readonly #anticipated = new Set<string>();
   /** For each key, the highest revision it was read at. No later write may go at or below it. */
   readonly #closed = new Map<string, number>();
-  readonly #writers = new Map<number, number>();
+  readonly #usedRevisions = new Set<number>();
   /** Each request's result, or null if its client was told that it had no effect. */
   readonly #results = new Map<string, CommandResult | null>();
 
@@ -92,7 +132,7 @@ export class Oracle {
     return this.#state.versions.get(key)?.at(-1)?.record;
   }
 
-  /** Returns the revision of a key range's last change. A read that starts now must include it. */
+  /** Returns the revision of a key range's last change. */
   latest(interval: Interval): number {
     const { versions } = this.#state;
     return Math.max(0, ...keysIn(interval).map((key) => versions.get(key)?.at(-1)?.revision ?? 0));
@@ -104,16 +144,52 @@ export class Oracle {
     }
   }
 
-  changed(shard: number, change: Change): void {
+  changed(shard: number, change: Event): void {
     const { key, revision } = change;
+    if (this.#anticipated.delete(`${key}@${revision}`)) return;
     const what = (): string => `shard ${shard} changes ${key} at ${revision}`;
     assertProperty(revision > this.latest(keyInterval(key)), PROPERTIES.forward, what);
     assertProperty(revision > (this.#closed.get(key) ?? 0), PROPERTIES.closed, what);
-    assertProperty((this.#writers.get(revision) ?? shard) === shard, PROPERTIES.unique, what);
-    this.#writers.set(revision, shard);
     this.#changes.push(change);
     const { versions } = this.#state;
     versions.set(key, [...(versions.get(key) ?? []), change]);
+  }
+
+  /**
+   * Called when a shard adopts a range. The source may lag behind, so this records the deletions
+   * that it must still make for the leases that ended while the range was frozen.
+   */
+  handOver(source: number, range: Interval, until: number): void {
+    for (const key of keysIn(range)) {
+      const { lease, modRevision = until } = this.current(key) ?? {};
+      const [revision] =
+        [...this.#leaseEnds].find(([at, one]) => one === lease && modRevision < at) ?? [];
+      if (revision === undefined || revision > until) continue;
+      this.changed(source, { key, revision, sub: 0, record: undefined });
+      this.#anticipated.add(`${key}@${revision}`);
+    }
+  }
+
+  granted(lease: bigint, revision: Revision): void {
+    const command = { type: "grantLease", lease, ttlMs: 0, owner: "", leasesMax: 2 ** 20 } as const;
+    this.leases.add(lease);
+    this.#history.writes.push({ command, revision, takesRevision: false, result: null });
+  }
+
+  ended(lease: bigint, revision: Revision, takesRevision: boolean): void {
+    const command = { type: "revokeLease", lease } as const;
+    this.leases.delete(lease);
+    if (takesRevision) this.#leaseEnds.set(revision, lease);
+    this.#history.writes.push({ command, revision, takesRevision, result: null });
+  }
+
+  /** Records a write before its first attempt. */
+  started(id: string, command: Command): void {
+    this.#requests.set(id, { command, floor: this.revision });
+  }
+
+  isDecided(id: string): boolean {
+    return this.#results.has(id);
   }
 
   /** Records a write's result, and checks that it has only one. Null means it had no effect. */
@@ -122,6 +198,21 @@ export class Oracle {
       return `${id}: ${inspect(this.#results.get(id))}, and then ${inspect(result)}`;
     });
     this.#results.set(id, result);
+    if (result === null) return;
+    const { command, floor } = this.#requests.get(id) ?? assert.fail(`no client has sent ${id}`);
+    const { revision } = result;
+    if (changesKeys(result)) {
+      const isNew = revision > floor && !this.#usedRevisions.has(revision);
+      assertProperty(isNew, PROPERTIES.order, () => `${id} began at ${floor}, and got ${revision}`);
+      this.#usedRevisions.add(revision);
+      this.#history.writes.push({ command, revision, takesRevision: true, result });
+    } else if (result.type === "failed" && result.code !== "CONDITION_FAILED") {
+      // Such an error tells the client no revision.
+      this.#history.observations.push({ command, result, from: floor, to: this.revision });
+    } else {
+      this.checkHeader(floor, revision);
+      this.#history.observations.push({ command, result, from: revision, to: revision });
+    }
   }
 
   checkResult(id: string, result: CommandResult): void {
@@ -132,13 +223,16 @@ export class Oracle {
     });
   }
 
-  /** Checks a get's result. @param floor the oldest revision that the get may have seen */
-  checkGet(key: string, floor: number, found: KvRecord | undefined): void {
-    const versions = [{ revision: 0, record: undefined }, ...(this.#state.versions.get(key) ?? [])];
-    const isRight = versions.some((one) => one.revision >= floor && sameRecord(one.record, found));
-    assertProperty(isRight, PROPERTIES.linearizable, () => {
-      return `${key} is ${found?.modRevision}, although it changed at ${floor}`;
+  /** Checks a response's revision. @param floor the store's revision when the request began */
+  checkHeader(floor: number, revision: number): void {
+    assertProperty(floor <= revision && revision <= this.revision, PROPERTIES.header, () => {
+      return `a request between ${floor} and ${this.revision} got ${revision}`;
     });
+  }
+
+  /** Checks all writes. Call it once every shard has applied its decisions. */
+  checkHistory(): void {
+    this.#history.check(this.#inOrder(this.#changes));
   }
 
   checkGetAt(key: string, revision: number, found: KvRecord | undefined): void {
@@ -178,14 +272,24 @@ export class Oracle {
     [from, to]: readonly [number, number],
     events: readonly (EventPosition & StoredEvent)[],
   ): void {
-    const expected = this.#changes
-      .filter(({ key, revision }) => from <= revision && revision < to && hasKey(interval, key))
-      .sort((one, other) => one.revision - other.revision)
-      .map(({ key, revision, record }) => `${record ? "put" : "delete"} ${key}@${revision}`);
+    const changes = this.#changes.filter(
+      ({ key, revision }) => from <= revision && revision < to && hasKey(interval, key),
+    );
+    const expected = this.#inOrder(changes).map(
+      ({ key, revision, record }) => `${record ? "put" : "delete"} ${key}@${revision}`,
+    );
     const found = events.map(({ type, key, revision }) => `${type} ${toBound(key)}@${revision}`);
     assertProperty(isDeepStrictEqual(found, expected), PROPERTIES.watch, () => {
       return `${inspect(interval)} from ${from} to ${to}: [${found}], not [${expected}]`;
     });
     this.close(interval, to - 1);
+  }
+
+  #inOrder(changes: readonly Event[]): readonly Event[] {
+    return changes.toSorted((one, other) => {
+      if (one.revision !== other.revision) return one.revision - other.revision;
+      if (!this.#leaseEnds.has(one.revision)) return one.sub - other.sub;
+      return one.key < other.key ? -1 : 1;
+    });
   }
 }

@@ -7,15 +7,20 @@ import { test } from "node:test";
 import {
   ALL_KEYS,
   acceptsWrites,
+  type Command,
+  type CommandResult,
   covers,
   hasKey,
   type Interval,
   type Move,
+  needsStamp,
   newestMap,
   owns,
   prefixInterval,
   type ShardMap,
   type ShardStep,
+  type Stamp,
+  unstamped,
 } from "../../../node/src/kv/index.ts";
 import { nextOwnStep, nextTargetAction } from "../../../node/src/shards/moves/plan.ts";
 import { planRecovery, type RecoveryPlan } from "../../../node/src/shards/recovery.ts";
@@ -37,13 +42,15 @@ class Shard extends ShardMachine {
     this.values.set(key, value);
   }
 
-  propose(step: ShardStep): boolean {
+  /** Applies a command, which a survivor may then have too. @returns its result */
+  commit(command: Command): CommandResult {
     const [garbage] = this.state.garbage;
-    if (this.step(step).type === "failed") return false;
-    this.#log.push((shard) => shard.propose(step));
-    if (step.type === "purge" && garbage)
-      for (const key of KEYS) if (hasKey(garbage, key)) this.values.delete(key);
-    return true;
+    const result = this.append(command);
+    this.#log.push((shard) => shard.commit(command));
+    const plain = unstamped(command);
+    if (plain.type === "shard" && plain.step.type === "purge" && result.type !== "failed")
+      for (const key of KEYS) if (garbage && hasKey(garbage, key)) this.values.delete(key);
+    return result;
   }
 
   salvage(missed: number): Shard {
@@ -78,14 +85,49 @@ class Store {
     );
   }
 
+  /** Proposes a step as a shard's leader does. @returns whether it has succeeded */
+  propose(shard: Shard, step: ShardStep): boolean {
+    const command = { type: "shard", step } as const;
+    if (shard.state.shard === 0 || !needsStamp(command))
+      return shard.commit(command).type !== "failed";
+    const stamp = this.#reserve(shard);
+    return stamp !== null && shard.commit({ type: "stamped", stamp, command }).type !== "failed";
+  }
+
+  /** Has the intact shards apply their decisions, as `readPlan` does. */
+  sync(): void {
+    for (const number of NUMBERS.slice(1))
+      if (!this.lost.includes(number)) this.#reserve(this.at(number));
+  }
+
+  /** Takes a revision, and applies the decisions before it. @returns null without shard 0 */
+  #reserve(shard: Shard): Stamp | null {
+    if (this.lost.includes(0)) return null;
+    const { term, revision: applied, state } = shard;
+    const reservation = { shard: state.shard, term, applied, count: 1, watermark: 0 };
+    const step = { type: "reserve", ...reservation, replacesTerm: 0 } as const;
+    const { revision } = this.at(0).commit({ type: "shard", step });
+    for (const queued of this.at(0).reader.decisions(state.shard, applied, 100)) {
+      const stamp = { term, revision: queued.revision, after: 0 };
+      shard.commit({ type: "stamped", stamp, command: { type: "shard", step: queued.decision } });
+    }
+    return { term, revision, after: 0 };
+  }
+
   work(steps: number): void {
     const running = this.shards.filter((_, number) => !this.lost.includes(number));
     for (let step = 0; step < steps && running.length > 0; step += 1) {
       const shard = this.#random.pick(running);
-      this.#write(shard, this.#random.pick(KEYS));
+      // A shard writes only after a call to shard 0, so it may learn of a handover much later.
+      const mayWrite =
+        shard.state.shard === 0 || (this.#random.chance(0.5) && this.#reserve(shard));
+      if (mayWrite) this.#write(shard, this.#random.pick(KEYS));
       this.#lead(shard);
       if (shard.state.shard === 0) this.#coordinate(shard.state.map);
-      for (const key of KEYS) assert.ok(this.ownersOf(key).length <= 1, `${key} has two owners`);
+      for (const key of KEYS) {
+        const writers = running.filter(({ state }) => acceptsWrites(state, prefixInterval(key)));
+        assert.ok(writers.length <= 1, `${key} has two owners`);
+      }
     }
   }
 
@@ -101,25 +143,30 @@ class Store {
     const states = this.shards.map(({ state }) => state);
     const facts = { states, own: shard.state, map: newestMap(states.map(({ map }) => map)) };
     const own = nextOwnStep({ ...facts, isFreezeOverdue: false, forgottenRevision: 0, nowMs: 0 });
-    const action = nextTargetAction({ ...facts, revision: revisionOf(shard), mayFreeze: true });
-    if (own !== null) shard.propose(own);
+    const action = nextTargetAction({ ...facts, mayFreeze: true });
+    if (own !== null) this.propose(shard, own);
     else if (action?.type === "copy") this.#copy(shard, action.incoming.move);
     else if (action && !this.lost.includes(action.shard))
-      this.at(action.shard).propose(action.step);
+      this.propose(this.at(action.shard), action.step);
   }
 
   #copy(target: Shard, { id: move, from, start }: Move): void {
     if (this.lost.includes(from) || !this.copies) return;
     const { steps, cursor: before } = target.state.incoming ?? assert.fail();
-    const cursor = { ...before, revision: revisionOf(this.at(from)) + 1, isCaughtUp: true };
+    const cursor = { ...before, revision: this.at(from).revision + 1, isCaughtUp: true };
     target.set(start, this.at(from).values.get(start) ?? 0);
-    target.propose({ type: "copy", move, steps, batch: { changes: [], records: [], cursor } });
+    this.propose(target, {
+      type: "copy",
+      move,
+      steps,
+      batch: { changes: [], records: [], cursor },
+    });
   }
 
   #coordinate(map: ShardMap): void {
     const version = map.version + 1;
     const set = (move: Move | null) =>
-      this.at(0).propose({ type: "configure", shard: 0, map: { ...map, version, move } });
+      this.propose(this.at(0), { type: "configure", shard: 0, map: { ...map, version, move } });
     if (map.move !== null) {
       const { decided, garbage } = this.at(map.move.from).state;
       if (decided.move === map.move.id && garbage.length === 0) set(null);
@@ -134,13 +181,9 @@ class Store {
   }
 }
 
-function revisionOf({ machine }: Shard): number {
-  return machine.summary.revision;
-}
-
 function plan(shards: readonly Shard[]): RecoveryPlan {
   const candidates = shards.map(({ clusterId, state }) => ({ clusterId, state, members: [] }));
-  return planRecovery(candidates, Math.max(...shards.map(revisionOf)) + 1);
+  return planRecovery(candidates, Math.max(...shards.map(({ revision }) => revision)) + 1);
 }
 
 /** Recovers lost shards with interleaved callers. @returns the key ranges that lost keys */
@@ -153,10 +196,12 @@ function recover(store: Store, shards: readonly Shard[], random: Random): readon
     const steps = random.pick(callers.slice(0, turn < 30 ? 2 : 1));
     const next = steps.shift();
     if (next === undefined) {
+      store.sync();
       const planned = plan(shards);
       steps.push(...planned.steps);
       incomplete.push(...planned.incomplete);
-    } else if (!shards[next.shard]?.propose(next.step) || random.chance(0.1)) steps.length = 0;
+    } else if (!store.propose(shards[next.shard] ?? assert.fail(), next.step) || random.chance(0.1))
+      steps.length = 0;
   }
   [store.shards, store.lost, store.copies] = [[...shards], [], true];
   assert.ok(
@@ -171,7 +216,7 @@ function recover(store: Store, shards: readonly Shard[], random: Random): readon
   }
   for (const steps of callers) {
     store.work(random.pick([0, 5]));
-    steps.every(({ shard, step }) => store.at(shard).propose(step));
+    steps.every(({ shard, step }) => store.propose(store.at(shard), step));
   }
   return incomplete;
 }
@@ -187,7 +232,8 @@ function simulate(random: Random): void {
     store.lost.includes(number) ? shard.salvage(random.integer(0, missedMax)) : shard,
   );
   for (const key of KEYS) {
-    if (missedMax > 0 && store.ownersOf(key).length === 0) store.latest.delete(key);
+    const isOnLost = store.lost.some((one) => owns(store.at(one).state, prefixInterval(key)));
+    if (missedMax > 0 && (isOnLost || store.ownersOf(key).length === 0)) store.latest.delete(key);
   }
   const incomplete = recover(store, shards, random);
   if (missedMax === 0) assert.deepEqual(incomplete, []);

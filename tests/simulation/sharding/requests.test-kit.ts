@@ -2,16 +2,18 @@
 import {
   ALL_KEYS,
   type Command,
+  type Comparison,
   type Condition,
   fromBound,
   hasKey,
   type Interval,
+  intervalsOf,
   type KeySpan,
-  keyInterval,
   type PutOperation,
   prefixInterval,
   type RetryableCommand,
   type Revision,
+  type TransactionOperation,
   toBound,
   toRevision,
 } from "../../../node/src/kv/index.ts";
@@ -28,11 +30,14 @@ import {
   DIRECTORIES,
   ID_BYTES,
   KEYS,
+  KEYS_MAX_BASE,
   type Oracle,
   PROPERTIES,
   requestIdOf,
+  toId,
 } from "./oracle.test-kit.ts";
 import type { World } from "./shard.test-kit.ts";
+import { NO_DECISION } from "./shard-model.test-kit.ts";
 
 export const DEADLINE_MS = 1000;
 /** The prefixes to move. They overlap, so that moves split and merge the shards' ranges. */
@@ -45,10 +50,15 @@ const RANGES = [
 ];
 const WRITER = { issuer: "simulation", subject: "client" };
 
-interface Write {
-  readonly command: Command;
-  readonly range: KeySpan;
-}
+/** The ranges that transactions compare or delete. Most of them cross directories. */
+const SPANS: readonly Interval[] = [
+  { start: "d/1", end: "p/a1/1" },
+  { start: "p/a1/0", end: "p/a1/2" },
+  { start: "p/a1/2", end: "p/a2/2" },
+  { start: "p/a2/2", end: "p/b1/1" },
+  { start: "p/b1/1", end: "p/b2/2" },
+  { start: "p/a2/3", end: "z/1" },
+];
 
 function spanOf({ start, end }: Interval): Pick<ScanRequest, "start" | "end"> {
   return { start: fromBound(start), end: fromBound(end) };
@@ -69,7 +79,7 @@ export class Requests {
   readonly #oracle: Oracle;
   readonly #random: Random;
   readonly #valueBytes: readonly number[];
-  readonly #idempotent: Write[] = [];
+  readonly #idempotent: Command[] = [];
   #lastId = 0;
   #lastLease = 0n;
 
@@ -83,31 +93,51 @@ export class Requests {
   }
 
   async put(shards: Shards, key: string = this.#key()): Promise<void> {
-    const command = { ...this.#put(key), condition: this.#condition(key) };
-    try {
-      await this.#send(shards, { command, range: { start: command.key, end: null } });
-    } catch (error) {
-      const hasNoEffect = !["", "OUTCOME_UNKNOWN"].includes(codeOf(error));
-      if (hasNoEffect) this.#oracle.decided(requestIdOf(command) ?? "", null);
-      throw error;
-    }
+    this.#lastId += 1;
+    await this.#start(shards, { ...this.#put(key), condition: this.#condition(key) }, false);
   }
 
+  /** Sends a write with an idempotency key, whose keys share a directory. */
   async write(shards: Shards): Promise<void> {
+    this.#lastId += 1;
     const key = this.#key();
     const condition = this.#condition(key);
     const directory = key.slice(0, -1);
-    const range = spanOf(prefixInterval(directory));
     const command = this.#random.pick<RetryableCommand>([
       { ...this.#put(key), condition },
       { type: "delete", key: fromBound(key), condition },
       { type: "batch", operations: [this.#put(`${directory}0`), this.#put(`${directory}1`)] },
-      { type: "deleteRange", ...range, end: fromBound(key), keysMax: 10, bytesMax: 2 ** 24 },
+      { type: "deleteRange", ...spanOf({ start: directory, end: key }), ...this.#limits() },
     ]);
-    const mark = { id: this.#id(), fingerprint: new Uint8Array(ID_BYTES) };
-    const write = { command: { type: "idempotent", mark, command }, range } as const;
-    this.#idempotent.push(write);
-    await this.#send(shards, write);
+    await this.#start(shards, command, true);
+  }
+
+  /** Sends a batch or a range delete whose keys may be on several shards. */
+  async span(shards: Shards): Promise<void> {
+    this.#lastId += 1;
+    const [put, other] = [this.#put(this.#key()), this.#put(this.#key())];
+    const command = this.#random.pick<RetryableCommand>([
+      { type: "batch", operations: [put, other] },
+      { type: "batch", operations: [put, { type: "delete", key: fromBound(this.#key()) }, other] },
+      { type: "deleteRange", ...spanOf(this.#random.pick(SPANS)), ...this.#limits() },
+    ]);
+    await this.#start(shards, command, this.#random.chance(0.5));
+  }
+
+  /** Sends a transaction that compares some keys and writes others, on any shards. */
+  async transact(shards: Shards, comparison: Comparison = this.#comparison()): Promise<void> {
+    this.#lastId += 1;
+    const random = this.#random;
+    const operations = (least: number, most: number) =>
+      Array.from({ length: random.integer(least, most) }, () => this.#operation());
+    const command = {
+      type: "transaction",
+      comparisons: random.chance(0.3) ? [comparison, this.#comparison()] : [comparison],
+      success: operations(1, 3),
+      failure: operations(0, 1),
+      ...this.#limits(),
+    } as const;
+    await this.#start(shards, command, random.chance(0.5));
   }
 
   /** Resends a random earlier write with its idempotency key, to test its deduplication. */
@@ -119,9 +149,10 @@ export class Requests {
   async get(shards: Shards): Promise<void> {
     const key = this.#key();
     const start = fromBound(key);
-    const floor = this.#oracle.latest(keyInterval(key));
-    const { record } = await reader(shards, { start, end: null }).get(start, DEADLINE_MS);
-    this.#oracle.checkGet(key, floor, record);
+    const floor = this.#oracle.revision;
+    const { record, revision } = await reader(shards, { start, end: null }).get(start, DEADLINE_MS);
+    this.#oracle.checkHeader(floor, revision);
+    this.#oracle.checkGetAt(key, revision, record);
   }
 
   async getPast(shards: Shards): Promise<void> {
@@ -134,14 +165,15 @@ export class Requests {
   }
 
   async list(shards: Shards, range: Interval = this.#random.pick(RANGES)): Promise<void> {
-    const floor = this.#oracle.latest(range);
+    const floor = this.#oracle.revision;
     const request = this.#scanRequest(range, null);
     const port = reader(shards, request);
     await port.readBarrier(DEADLINE_MS);
     const page = await port.scan(request);
-    assertProperty(page.type === "page" && page.revision >= floor, PROPERTIES.linearizable, () => {
-      return `a list after a write at ${floor}: ${page.type} at ${page.revision}`;
+    assertProperty(page.type === "page", PROPERTIES.linearizable, () => {
+      return `a list after revision ${floor} fails at ${page.revision}`;
     });
+    this.#oracle.checkHeader(floor, page.revision);
     this.#oracle.checkPage(request, page);
   }
 
@@ -169,21 +201,31 @@ export class Requests {
     await writer(shards).timeToLive({ lease: this.#lease(), renews: true }, DEADLINE_MS);
   }
 
-  /** Attaches a key to a new lease, and then revokes the lease. */
+  /**
+   * Attaches two keys to a new lease, and revokes it. Meanwhile, a transaction requires that one of
+   * them exists, as the holder of a lock does.
+   */
   async revoke(shards: Shards): Promise<void> {
-    const key = this.#key();
-    const put = this.#put(key);
+    this.#lastId += 1;
     const lease = BigInt(this.#lastId) << 32n;
     const port = writer(shards);
-    await port.propose(
-      { type: "grantLease", lease, ttlMs: 2000, owner: "", leasesMax: 1000 },
-      DEADLINE_MS,
-    );
-    const command = { ...put, lease, condition: { type: "none" } } as const;
-    await this.#send(shards, { command, range: { start: put.key, end: null } });
-    const { type } = await port.propose({ type: "revokeLease", lease }, DEADLINE_MS);
-    const isLeft = type === "deleted" && this.#oracle.current(key)?.lease === lease;
-    assertProperty(!isLeft, PROPERTIES.leaseEnds, () => `${key} outlives a revocation`);
+    const grant = { type: "grantLease", lease, ttlMs: 2000, owner: "", leasesMax: 1000 } as const;
+    await port.propose(grant, DEADLINE_MS);
+    this.#lastId += 1;
+    const [lock, other] = [this.#put(this.#key()), this.#put(this.#key())];
+    const operations = [lock, other].map((put) => ({ ...put, lease }));
+    await this.#start(shards, { type: "batch", operations }, false);
+    const range = { start: lock.key, end: null };
+    const revoke = async (): Promise<void> => {
+      await sleep(shards.options.runtime, this.#random.integer(0, 20));
+      const floor = this.#oracle.revision;
+      const { type, revision } = await port.propose({ type: "revokeLease", lease }, DEADLINE_MS);
+      if (type === "deleted") this.#oracle.checkHeader(floor, revision);
+    };
+    const isOwner = { range, target: "lease", operator: "=", operand: lease } as const;
+    const outcomes = await Promise.allSettled([this.transact(shards, isOwner), revoke()]);
+    const errors = outcomes.flatMap((one) => (one.status === "rejected" ? one.reason : []));
+    if (errors.length > 0) throw errors.find((one) => codeOf(one) === "") ?? errors[0];
   }
 
   /** Writes to a key range through a client request: changes a key, or revokes a key's lease. */
@@ -194,7 +236,8 @@ export class Requests {
       .find((one) => this.#oracle.leases.has(one));
     if (lease !== undefined && this.#random.chance(0.4)) {
       await writer(shards).propose({ type: "revokeLease", lease }, DEADLINE_MS);
-    } else if (keys.length > 0) await this.put(shards, this.#random.pick(keys));
+    } else if (this.#random.chance(0.3)) await this.span(shards);
+    else if (keys.length > 0) await this.put(shards, this.#random.pick(keys));
   }
 
   /**
@@ -240,13 +283,62 @@ export class Requests {
     }
   }
 
-  async #send(shards: Shards, { command, range }: Write): Promise<void> {
-    const port = writer(shards, range);
-    const result = await port.propose(command, DEADLINE_MS);
-    if (result.type === "failed" && result.code === "DEMOTED") return;
+  /** Sends a new write, which has the latest ID. */
+  #start(shards: Shards, command: RetryableCommand, isIdempotent: boolean): Promise<void> {
+    const id = toId(this.#lastId);
+    this.#oracle.started(id, command);
+    if (!isIdempotent) return this.#send(shards, command);
+    const mark = { id: fromBound(id), fingerprint: new Uint8Array(ID_BYTES) };
+    this.#idempotent.push({ type: "idempotent", mark, command });
+    return this.#send(shards, { type: "idempotent", mark, command });
+  }
+
+  async #send(shards: Shards, command: Command): Promise<void> {
+    const id = requestIdOf(command) ?? "";
+    const isSentOnce = command.type !== "idempotent";
+    const port = writer(shards, ...intervalsOf(command).map(spanOf));
+    const result = await port.propose(command, DEADLINE_MS).catch((error: unknown) => {
+      const hasNoEffect = !["", "OUTCOME_UNKNOWN"].includes(codeOf(error));
+      if (hasNoEffect && isSentOnce) this.#oracle.decided(id, null);
+      throw error;
+    });
+    if (result.type === "failed" && NO_DECISION.includes(result.code)) {
+      if (isSentOnce) this.#oracle.decided(id, null);
+      return;
+    }
+    // If a write over several shards changes nothing, its result is in no log.
+    if (isSentOnce && !this.#oracle.isDecided(id)) this.#oracle.decided(id, result);
     const first =
       result.type === "repeated" ? (await port.idempotencyRecord(result.record))?.result : result;
-    if (first !== undefined) this.#oracle.checkResult(requestIdOf(command) ?? "", first);
+    if (first !== undefined) this.#oracle.checkResult(id, first);
+  }
+
+  #comparison(): Comparison {
+    const random = this.#random;
+    if (random.chance(0.2)) {
+      const span = random.pick(SPANS);
+      const operand = this.#oracle.latest(span) + 1;
+      return { range: spanOf(span), target: "modRevision", operator: "<", operand };
+    }
+    const key = this.#key();
+    const range = { start: fromBound(key), end: null };
+    const operand = this.#oracle.current(key)?.modRevision ?? 0;
+    return { range, target: "modRevision", operator: random.pick(["=", "=", "=", ">"]), operand };
+  }
+
+  #operation(): TransactionOperation {
+    const random = this.#random;
+    if (random.chance(0.75)) {
+      const mustExist = random.chance(0.1) && { mustExist: true };
+      return { ...this.#put(this.#key()), returnsPrevious: false, ...mustExist };
+    }
+    const key = { start: fromBound(this.#key()), end: null };
+    const range = random.chance(0.3) ? spanOf(random.pick(SPANS)) : key;
+    return { type: "delete", range, returnsPrevious: false };
+  }
+
+  #limits(): { readonly keysMax: number; readonly bytesMax: number } {
+    return { keysMax: KEYS_MAX_BASE + this.#lastId, bytesMax: 2 ** 24 };
   }
 
   #scanRequest(range: Interval, revision: Revision | null): ScanRequest {
@@ -267,20 +359,20 @@ export class Requests {
     const random = this.#random;
     const latest = Math.max(1, this.#oracle.latest(ALL_KEYS));
     const revision = random.chance(0.5)
-      ? random.pick(this.handovers.slice(-8)) + random.pick([-40, -16, -1, 0, 1, 16, 40])
+      ? random.pick(this.handovers.slice(-8)) + random.pick([-10, -3, -1, 0, 1, 3, 10])
       : random.integer(this.#oracle.compactRevision - 16, latest);
     return toRevision(Math.max(1, Math.min(latest, revision)));
   }
 
   #put(key: string): PutOperation {
     const value = new Uint8Array(this.#random.pick(this.#valueBytes));
-    value.set(this.#id());
+    value.set(fromBound(toId(this.#lastId)));
     const lease = this.#random.chance(0.2) ? { lease: this.#lease() } : {};
     return { type: "put", key: fromBound(key), value, ...lease };
   }
 
   #condition(key: string): Condition {
-    // Never overwrite keys ending in 3, so some keys move between shards and back unchanged.
+    // Seldom overwrite keys ending in 3, so some keys move between shards and back unchanged.
     if (key.endsWith("3")) return { type: "absent" };
     if (this.#random.chance(0.7)) return { type: "none" };
     const revision = this.#oracle.current(key)?.modRevision;
@@ -293,10 +385,5 @@ export class Requests {
 
   #lease(): bigint {
     return BigInt(Math.max(1, Number(this.#lastLease) - this.#random.integer(0, 3)));
-  }
-
-  #id(): Uint8Array {
-    this.#lastId += 1;
-    return fromBound(`${this.#lastId}`.padStart(ID_BYTES, "0"));
   }
 }

@@ -8,22 +8,25 @@ import {
   type CommandResult,
   creatorOf,
   type EffectSink,
+  type EventPosition,
   FIRST_SETTINGS,
+  findInterval,
   fromBound,
   hasKey,
   type IdempotencyMark,
-  isGuest,
   type KvRecord,
   type LeaseMarks,
+  type PreparedPart,
+  type QueuedDecision,
   type RangeDelete,
   type Revision,
   type ShardStep,
   type StateView,
   type StoredLease,
-  type StoredRecord,
   toBound,
   toInterval,
   toRevision,
+  unstamped,
 } from "../../../node/src/kv/index.ts";
 import {
   EXPIRED_PER_WRITE_MAX,
@@ -34,7 +37,7 @@ import { sameRecord } from "../checks/model.test-kit.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
 import type { Found } from "../simulator/machine.test-kit.ts";
 import type { KvModule } from "../system.test-kit.ts";
-import { KEYS, type Oracle, PROPERTIES, requestIdOf } from "./oracle.test-kit.ts";
+import { KEYS, type Oracle, PROPERTIES, requestIdOf, requestIdOfPart } from "./oracle.test-kit.ts";
 
 export interface ShardModelOptions {
   readonly shard: number;
@@ -49,11 +52,21 @@ function unused(): never {
   throw new Error("the sharded workload has no command that needs this");
 }
 
-/** Checks that every key has at most one owning shard, which has the key's current record. */
+/**
+ * Checks that every key has at most one owning shard, which has the key's current record. Until the
+ * source of a move learns of the handover, it may also own the key, but only frozen.
+ */
 export function checkOwners(models: readonly ShardModel[], oracle: Oracle): void {
   for (const key of KEYS) {
-    const [owner, second] = models.filter((model) => model.owns(key));
-    assertProperty(second === undefined, PROPERTIES.oneOwner, () => key);
+    const since = ({ settings }: ShardModel): number =>
+      findInterval(settings.sharding?.owned ?? [], key)?.since ?? 0;
+    const [owner, ...former] = models
+      .filter((model) => model.owns(key))
+      .sort((one, other) => since(other) - since(one));
+    for (const { settings } of former) {
+      const frozen = settings.sharding?.frozen;
+      assertProperty(frozen != null && hasKey(frozen, key), PROPERTIES.oneOwner, () => key);
+    }
     if (owner === undefined) continue;
     const [found, expected] = [owner.get(fromBound(key)), oracle.current(key)];
     assertProperty(sameRecord(found, expected), PROPERTIES.nothingLost, () => {
@@ -61,6 +74,9 @@ export function checkOwners(models: readonly ShardModel[], oracle: Oracle): void
     });
   }
 }
+
+/** The failures after which a write is sent again, or its client is told that it had no effect. */
+export const NO_DECISION: readonly string[] = ["WRONG_SHARD", "DEMOTED", "LOCKED"];
 
 export class ShardModel implements StateView, EffectSink {
   revision: Revision = toRevision(1);
@@ -70,6 +86,8 @@ export class ShardModel implements StateView, EffectSink {
   term = 0;
   timestampMs = 0;
   leaseClockMs = 0;
+  /** On shard 0: the shard of each decision that is queued, by both shard and revision. */
+  readonly queued: Map<string, number> = new Map();
   readonly detachedValue: () => never = unused;
   readonly replaceValue: () => never = unused;
   readonly resumeRevision: () => never = unused;
@@ -81,9 +99,11 @@ export class ShardModel implements StateView, EffectSink {
   readonly #marks = new Map<string, { readonly number: number; readonly atMs: number }>();
   #marked = 0;
   #clockMs = 0;
-  /** The request ID of the command that is being applied. */
-  #requestId: string | null = null;
-  #endedLeases: bigint[] = [];
+  #parts: readonly PreparedPart[] = [];
+  /** Whether the command that is being applied is a client's write, or a part of one. */
+  #isWrite = false;
+  #endedLease: bigint | null = null;
+  #sub = 0;
 
   constructor(options: ShardModelOptions) {
     this.#options = options;
@@ -113,19 +133,27 @@ export class ShardModel implements StateView, EffectSink {
   ): CommandResult {
     const { kv, oracle, onStep } = this.#options;
     Object.assign(this, { index, term, timestampMs });
-    this.#requestId = requestIdOf(command);
-    this.#endedLeases = [];
+    const plain = unstamped(command);
+    const step = plain.type === "shard" ? plain.step : null;
+    const requestId = this.#requestIdOf(plain);
+    const { revision, settings } = this;
+    this.#isWrite = requestId !== null || step?.type === "finish";
+    this.#endedLease = null;
+    this.#sub = 0;
     const result = kv.applyCommand(this, this, command);
-    const isFenced = result.type === "failed" && ["WRONG_SHARD", "DEMOTED"].includes(result.code);
-    if (this.#requestId !== null && !isFenced && result.type !== "repeated") {
-      oracle.decided(this.#requestId, result);
-    }
-    for (const lease of this.#endedLeases) {
-      const hasEnded = lease !== 0n && !oracle.leases.has(lease);
-      assertProperty(hasEnded, PROPERTIES.leaseHolds, () => `a key of lease ${lease} is deleted`);
+    oracle.revision = Math.max(oracle.revision, this.revision);
+    // A commit that fails decides nothing, because its coordinator may start over.
+    const isOpen = result.type === "failed" && (step !== null || NO_DECISION.includes(result.code));
+    if (requestId !== null && !isOpen && result.type !== "repeated")
+      oracle.decided(requestId, result);
+    if (this.#endedLease !== null)
+      oracle.ended(this.#endedLease, this.revision, this.revision > revision);
+    const move = settings.sharding?.incoming?.move;
+    if (move !== undefined && this.settings.sharding?.adopted === move.id) {
+      oracle.handOver(move.from, move, this.revision);
     }
     for (const tenure of this.settings.sharding?.owned ?? []) oracle.close(tenure, this.revision);
-    if (command.type === "shard") onStep(command.step, result.type !== "failed");
+    if (step !== null) onStep(step, result.type !== "failed");
     return result;
   }
 
@@ -169,13 +197,12 @@ export class ShardModel implements StateView, EffectSink {
     this.#change(key, record.modRevision, record);
   }
 
-  delete(key: Uint8Array, revision: Revision, { lease }: StoredRecord): void {
-    if (this.#requestId === null && this.owns(toBound(key))) this.#endedLeases.push(lease);
+  delete(key: Uint8Array, revision: Revision): void {
     this.#change(key, revision, undefined);
   }
 
-  deleteInRange(key: Uint8Array, { revision }: RangeDelete, previous: StoredRecord): void {
-    this.delete(key, revision, previous);
+  deleteInRange(key: Uint8Array, { revision }: RangeDelete): void {
+    this.delete(key, revision);
   }
 
   load(bytes: Uint8Array, record: KvRecord | undefined): void {
@@ -186,10 +213,8 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void {
-    // End any old lease with this ID first, since a lease from another shard may reuse the ID.
-    this.endLease(id);
     this.#leases.set(id, lease);
-    if (!isGuest(lease)) this.#options.oracle.leases.add(id);
+    if (this.#options.shard === 0) this.#options.oracle.granted(id, this.revision);
   }
 
   markLease(id: bigint, marks: LeaseMarks): void {
@@ -199,7 +224,7 @@ export class ShardModel implements StateView, EffectSink {
 
   endLease(id: bigint): void {
     this.#leases.delete(id);
-    if (this.#options.shard === 0) this.#options.oracle.leases.delete(id);
+    if (this.#options.shard === 0) this.#endedLease = id;
   }
 
   advanceLeaseClock(clockMs: number): void {
@@ -232,13 +257,48 @@ export class ShardModel implements StateView, EffectSink {
     this.revision = revision;
   }
 
+  orderNext({ sub }: EventPosition): void {
+    this.#sub = sub;
+  }
+
+  parts(): readonly PreparedPart[] {
+    return this.#parts;
+  }
+
+  storePart(part: PreparedPart): void {
+    this.#parts = [...this.#parts, part];
+  }
+
+  dropPart(id: number): void {
+    this.#parts = this.#parts.filter((one) => one.id !== id);
+  }
+
+  enqueue(shard: number, { revision }: QueuedDecision): void {
+    this.queued.set(`${shard} ${revision}`, shard);
+  }
+
+  dequeue(shard: number, revision: number): void {
+    this.queued.delete(`${shard} ${revision}`);
+  }
+
+  /** Returns the ID of the request that a command would decide, or null. */
+  #requestIdOf(command: Command): string | null {
+    if (command.type !== "shard" || !("part" in command.step)) return requestIdOf(command);
+    const { attempts } = this.#options.oracle;
+    const { type, id, part } = command.step;
+    const requestId = requestIdOfPart(part) ?? attempts.get(id);
+    if (requestId !== undefined) attempts.set(id, requestId);
+    return type === "commit" ? (requestId ?? null) : null;
+  }
+
   #change(bytes: Uint8Array, revision: Revision, record: KvRecord | undefined): void {
     const { oracle, shard } = this.#options;
     const key = toBound(bytes);
-    assertProperty(this.owns(key) || this.#requestId === null, PROPERTIES.nothingLost, () => {
+    assertProperty(this.owns(key) || !this.#isWrite, PROPERTIES.nothingLost, () => {
       return `shard ${shard} takes a write of ${key}, which it doesn't own`;
     });
-    if (this.owns(key)) oracle.changed(shard, { key, revision, record });
+    if (this.owns(key)) oracle.changed(shard, { key, revision, sub: this.#sub, record });
+    this.#sub += 1;
     this.revision = revision;
     this.load(bytes, record);
   }

@@ -2,11 +2,12 @@
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardEntry } from "../../../node/src/kv/index.ts";
 import { type ClusterId, toClusterId } from "../../../node/src/raft/index.ts";
-import type {
-  ReplicaPort,
-  ReplicaService,
-  Runtime,
-  WriteGuard,
+import {
+  type ReplicaPort,
+  type ReplicaService,
+  type Runtime,
+  sleep,
+  type WriteGuard,
 } from "../../../node/src/replica/index.ts";
 import type { TaskQueue } from "../../../node/src/service/limits/scheduler.ts";
 import { LocalReplica } from "../../../node/src/service/replica/local-replica.ts";
@@ -69,13 +70,19 @@ export function localPort(
   return port;
 }
 
+/** The longest that a proposal is held up. It's more than a part or a freeze may last. */
+const DELAY_MS_MAX = 900;
+
 export class Shard {
+  /** The chance that a proposal which orders the shards is rejected or held up. */
+  mishapChance = 0;
   readonly number: number;
   readonly model: ShardModel;
   readonly log: CommittedLog<ShardModel>;
   readonly machines: readonly Machine[];
   readonly administrator: Administrator;
   readonly #world: World;
+  readonly #random: Random;
   readonly #clusterId: ClusterId;
   /** The most recently started node on each host. */
   readonly #nodes = new Map<string, ShardNode>();
@@ -85,6 +92,7 @@ export class Shard {
     const random = world.random.fork(`shard ${number}`);
     this.number = number;
     this.#world = world;
+    this.#random = world.random.fork(`mishaps ${number}`);
     this.#clusterId = toClusterId(`${number + 1}`.repeat(32));
     this.model = new ShardModel({ shard: number, kv: system.kv, oracle, onStep });
     this.log = new CommittedLog(system, coverage, this.model);
@@ -138,6 +146,30 @@ export class Shard {
     return counts.every((count) => count === this.#world.scenario.votersWanted);
   }
 
+  /**
+   * Adds faults that the network causes too seldom: one proposal of a batch is rejected, or commits
+   * long after its timeout, or a commit point comes after the participants' patience has ended.
+   */
+  #withMishaps(port: ReplicaPort, runtime: Runtime): ReplicaPort {
+    const { coverage, system } = this.#world;
+    const random = this.#random;
+    const propose = port.propose.bind(port);
+    const delayed: ReplicaPort["propose"] = (command, deadlineMs) =>
+      sleep(runtime, random.integer(1, DELAY_MS_MAX)).then(() => propose(command, deadlineMs));
+    port.propose = (command, deadlineMs) => {
+      const isCommitPoint =
+        command.type === "shard" && ["commit", "handover"].includes(command.step.type);
+      const isOrdering = isCommitPoint || command.type === "stamped";
+      if (!isOrdering || !random.chance(this.mishapChance)) return propose(command, deadlineMs);
+      coverage.count(`fault mishap of a ${isCommitPoint ? "commit point" : "stamp"}`);
+      if (isCommitPoint) return delayed(command, deadlineMs);
+      const code = random.pick(["OVERLOADED", "OUTCOME_UNKNOWN"] as const);
+      if (code === "OUTCOME_UNKNOWN") delayed(command, deadlineMs).catch(system.replica.tolerate);
+      return Promise.reject(new system.replica.ReplicaError(code, "a simulated mishap"));
+    };
+    return port;
+  }
+
   #createShards(machine: Machine, nodeProcess: NodeProcess): Shards {
     const { system, scenario, links, trace, queue, failed } = this.#world;
     const { runtime, host } = nodeProcess;
@@ -166,7 +198,7 @@ export class Shard {
       log: { info: log, warn: log },
       driver,
       port: () => {
-        port ??= localPort(driver(), { runtime }, onReadError);
+        port ??= this.#withMishaps(localPort(driver(), { runtime }, onReadError), runtime);
         return port;
       },
       usage: () => [],

@@ -1,6 +1,7 @@
 /**
  * Runs one seed of a store with three shards, whose ranges move all the time. Besides the faults
- * of a single cluster, leaders crash right after a step of a move, and old steps arrive again.
+ * of a single cluster, leaders crash right after a step of a move or of a two-phase commit, and old
+ * steps arrive again.
  */
 import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardStep } from "../../../node/src/kv/index.ts";
@@ -33,6 +34,10 @@ const CHECK_US = 50_000;
 const STEPS_MAX = 5_000_000;
 /** The faults that can hit the machines of several shards at once. */
 const STORE_FAULTS: readonly FaultName[] = ["crashAll", "isolate", "split", "oneWay", "cutOff"];
+
+/** The steps of a write over several shards, and of a lease's end. They're never sent twice. */
+const WRITE_STEPS: readonly string[] = ["prepare", "commit", "finish", "abort", "endGuest"];
+const REPEATED_STEPS: readonly string[] = ["configure", "forget", "thaw", "expire", "resume"];
 
 interface CommittedStep {
   readonly shard: Shard;
@@ -166,9 +171,12 @@ export class ShardedSimulation {
     );
     Object.assign(network.conditions, scenario.conditions);
     this.#crashChance = random.pick([0.01, 0.05, 0.15]);
+    const mishapChance = random.pick([0, 0.01, 0.04]);
+    for (const shard of this.#shards) shard.mishapChance = mishapChance;
     for (const { administrator } of this.#shards) administrator.mayDisturb(true);
     await this.#runFor(scenario.safetyUs);
     for (const { administrator } of this.#shards) administrator.mayDisturb(false);
+    for (const shard of this.#shards) shard.mishapChance = 0;
     this.#crashChance = null;
     Object.assign(network.conditions, calmConditions);
     for (const nemesis of nemeses) {
@@ -205,6 +213,13 @@ export class ShardedSimulation {
     await this.#require(PROPERTIES.leaseEnds, () =>
       shards.every(({ model }) => model.leases === 0),
     );
+    await this.#require(PROPERTIES.unlocks, () =>
+      shards.every(
+        ({ model }) =>
+          model.parts().length === 0 && model.queued.values().every((shard) => shard >= count),
+      ),
+    );
+    this.#world.oracle.checkHistory();
     await this.#require("progress", () => shards.every((one) => one.hasConverged));
     for (const { model, serving } of shards) {
       for (const node of serving) {
@@ -237,7 +252,7 @@ export class ShardedSimulation {
   /** Called when a sharding command is committed, before any node has applied it. */
   #onStep(shard: Shard, step: ShardStep, hasSucceeded: boolean): void {
     const { queue, random, coverage, trace, oracle } = this.#world;
-    if (step.type === "advance" || step.type === "widenLease") return;
+    if (step.type === "advance" || step.type === "reserve") return;
     const what = `step ${step.type} ${hasSucceeded ? "done" : "rejected"}`;
     const details = [shard.model.revision, "move" in step ? step.move : ""];
     trace.record({ atUs: queue.nowUs, who: `shard ${shard.number}`, what, details });
@@ -247,11 +262,12 @@ export class ShardedSimulation {
       oracle,
     );
     if (!hasSucceeded) return;
-    if (step.type === "adopt") this.#workload.requests.handovers.push(step.until);
-    this.#steps.push({ shard, step });
-    if (!("move" in step) || this.#crashChance === null) return;
-    queue.schedule(0, () => this.#interfere());
-    if (random.chance(this.#crashChance)) {
+    if (step.type === "handover") this.#workload.requests.handovers.push(shard.model.revision);
+    const isMove = "move" in step;
+    if (isMove || REPEATED_STEPS.includes(step.type)) this.#steps.push({ shard, step });
+    if (this.#crashChance === null || !(isMove || WRITE_STEPS.includes(step.type))) return;
+    if (isMove) queue.schedule(0, () => this.#interfere());
+    if (random.chance(isMove ? this.#crashChance : this.#crashChance / 5)) {
       coverage.count(`fault crash after ${step.type}`);
       const victim = random.chance(0.5) ? shard : random.pick(this.#shards);
       queue.schedule(random.exponential(random.pick([0, 2000])), () => this.#crashLeader(victim));
@@ -319,7 +335,7 @@ export class ShardedSimulation {
 
   #describe(): string {
     const states = this.#shards.map(({ hasConverged, model: { leases, revision, settings } }) =>
-      JSON.stringify({ hasConverged, leases, revision, ...settings.sharding, past: undefined }),
+      JSON.stringify({ hasConverged, leases, revision, ...settings.sharding, ...settings.ledger }),
     );
     return [`pending requests: [${this.#workload.pending}]`, ...states].join("\n");
   }

@@ -11,8 +11,10 @@ type Request = (shards: Shards) => Promise<unknown>;
 
 /** The weight of each kind of request. */
 const MIX = {
-  put: 6,
-  write: 4,
+  put: 5,
+  write: 3,
+  span: 2,
+  transact: 3,
   retry: 2,
   get: 2,
   getPast: 2,
@@ -65,6 +67,9 @@ export class Workload {
       ),
     );
     every(random.pick([300_000, 3_000_000]), "cancel", ({ admin }) => admin.cancel(DEADLINE_MS));
+    // Pause the store as a backup does, whose coordinator then dies.
+    if (random.chance(0.3))
+      every(2_000_000, "pause", ({ topology }) => topology.home.step({ type: "pause" }));
     if (random.chance(0.5))
       this.#repeat(1_000_000, () => this.configure(random.pick([1, 2, 3, 3, 3])));
   }
@@ -80,10 +85,11 @@ export class Workload {
     return this.send("configure", ({ admin }) => admin.configure(spec, DEADLINE_MS));
   }
 
-  /** Checks liveness through a node: writes to every partition, then lists and watches. */
+  /** Checks liveness through a node: writes to every directory, then lists and watches. */
   probe(node: ShardNode): Promise<boolean> {
     const request: Request = async (shards) => {
       for (const directory of DIRECTORIES) await this.requests.put(shards, `${directory}0`);
+      await this.requests.transact(shards);
       await this.requests.list(shards, ALL_KEYS);
       await this.requests.watch(shards, 0);
     };
