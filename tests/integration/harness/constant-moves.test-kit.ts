@@ -10,13 +10,16 @@ const POLL_MS = 200;
 /** The timeout of moving a range between shards, which may take several tries on a busy machine. */
 const MOVE = { withinMs: 180_000 } as const;
 
+/** The prefixes to move in turn, or a function that chooses the next one. */
+type Prefixes = readonly string[] | (() => Promise<string>);
+
 export class ConstantMoves implements AsyncDisposable {
   /** The number of moves that were seen to finish. */
   finished = 0;
   /** The running move, or else the last one. */
   latest: MoveStatus | null = null;
   readonly #clients: readonly KVStoreClient[];
-  readonly #prefixes: readonly string[];
+  readonly #prefixes: Prefixes;
   readonly #random: Random;
   readonly #running: Promise<void>;
   #lastError = "";
@@ -24,8 +27,8 @@ export class ConstantMoves implements AsyncDisposable {
   #lastEnded: number | null = null;
   #isStopping = false;
 
-  /** Starts the moves. @param prefixes moved in turn, each to a random other shard */
-  constructor(store: ShardedStore, prefixes: readonly string[], random: Random) {
+  /** Starts the moves. Each goes to a random other shard. */
+  constructor(store: ShardedStore, prefixes: Prefixes, random: Random) {
     this.#clients = store.nodes.map((node) => store.shard(0).at(node));
     this.#prefixes = prefixes;
     this.#random = random;
@@ -76,7 +79,11 @@ export class ConstantMoves implements AsyncDisposable {
     this.#lastEnded = Math.max(this.#lastEnded, ended);
     this.latest = move ?? lastMove;
     if (!settled) return;
-    const prefix = this.#prefixes[this.#requests % this.#prefixes.length] ?? "";
+    const prefixes = this.#prefixes;
+    const prefix =
+      typeof prefixes === "function"
+        ? await prefixes()
+        : (prefixes[this.#requests % prefixes.length] ?? "");
     const owner = ranges.findLast(({ start }) => (start.key ?? "") <= prefix)?.shard;
     const targets = shards.filter(({ number }) => number !== owner);
     if (targets.length === 0) return;

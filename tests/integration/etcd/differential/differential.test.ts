@@ -1,22 +1,27 @@
 /**
  * Sends the same random requests to a real etcd and to three nodes, and compares whole responses,
  * errors and watch events. `make test-long` sends 100,000. `REQUESTS=n` sets another number.
+ * It does the same with three shards that keep moving, and compares revisions by their order.
  */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import type { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
 import type { TestCall } from "../../../../node/testing/api/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../../../node/testing/api/grpc/requests.ts";
 import { isLong, seed } from "../../../budget.test-kit.ts";
 import { Random } from "../../../simulation/random.test-kit.ts";
 import { onCluster } from "../../harness/cluster.test-kit.ts";
+import { MovingShards } from "../../harness/moving-shards.test-kit.ts";
+import type { TestNode } from "../../harness/node.test-kit.ts";
 import { eventually } from "../../harness/polling.test-kit.ts";
 import { startEtcd } from "../etcd-server.test-kit.ts";
 import { GrpcClient, type Methods } from "../grpc-client.test-kit.ts";
 import * as differences from "./differences.test-kit.ts";
-import { Requests } from "./requests.test-kit.ts";
+import { CUTS, Requests } from "./requests.test-kit.ts";
+import { RankedRevisions, type Revisions, sameRevisions } from "./revisions.test-kit.ts";
 
 const REQUESTS = Number(process.env["REQUESTS"] || (isLong ? 100_000 : 2000));
+const SHARDED_REQUESTS = Number(process.env["REQUESTS"] || (isLong ? 100_000 : 600));
 /** The number of requests per round. Each round has its own watches and ends in a compaction. */
 const STEPS_PER_ROUND = 200;
 const TTL = 100_000n;
@@ -105,9 +110,11 @@ class Comparison {
   readonly #requests = new Requests(this.#random);
   readonly #etcd: GrpcClient;
   readonly #nodes: readonly GrpcClient[];
+  readonly #revisions: Revisions;
   #node: GrpcClient;
 
-  constructor(etcd: GrpcClient, nodes: readonly GrpcClient[]) {
+  constructor(etcd: GrpcClient, nodes: readonly GrpcClient[], revisions: Revisions) {
+    this.#revisions = revisions;
     this.#etcd = etcd;
     this.#nodes = nodes;
     this.#node = this.#random.pick(nodes);
@@ -115,18 +122,22 @@ class Comparison {
 
   async round(): Promise<void> {
     const watched = this.#node;
-    const watchers = [new Watcher(watched), new Watcher(this.#etcd)];
+    const revisions = this.#revisions;
+    const watchers = [new Watcher(watched), new Watcher(this.#etcd)] as const;
     const watches = [watchOf("\0", "\0", { prevKv: true, watchId: 1n })];
     while (watches.length < 8) watches.push(this.#requests.watch(100n + BigInt(watches.length)));
     for (const request of watches) {
-      const [ours, etcds] = await Promise.all(watchers.map((one) => one.create(request)));
-      assertSame(ours, etcds, request);
+      const [ours, etcds] = await Promise.all([
+        watchers[0].create(revisions.fromEtcd(request)),
+        watchers[1].create(request),
+      ]);
+      assertSame(revisions.toEtcd(ours), etcds, request);
     }
     for (let step = 0; step < STEPS_PER_ROUND; step += 1) await this.#step();
     await this.#moveTo(watched);
     const [ours, etcds] = await Promise.all(watchers.map((one) => one.finish()));
-    assertSame(ours, etcds, watches);
-    this.counts.events += Object.values(watchers[0]?.byWatch ?? {}).flat().length;
+    assertSame(revisions.toEtcd(ours), etcds, watches);
+    this.counts.events += Object.values(watchers[0].byWatch).flat().length;
     await this.#moveTo(this.#random.pick(this.#nodes));
     const revision = this.#requests.someRevision();
     const compacted = await this.#both("Compact", { revision, physical: false });
@@ -153,7 +164,10 @@ class Comparison {
     }
     const request = this.#requests.transaction();
     if (differences.hasMissedDuplicate(request)) {
-      return assert.rejects(this.#node.call("Txn", request), /^Error: 3: etcdserver: /);
+      return assert.rejects(
+        this.#node.call("Txn", this.#revisions.fromEtcd(request)),
+        /^Error: 3: etcdserver: /,
+      );
     }
     const forEtcd = differences.transactionForEtcd(request);
     return this.#both("Txn", request, { forEtcd, fromEtcd: differences.transactionFromEtcd });
@@ -197,49 +211,70 @@ class Comparison {
     }
   }
 
-  /** Sends a request to both stores. Returns the response, or null if both fail the same way. */
+  /** Sends a request to both stores. Returns etcd's response, or null if both fail the same way. */
   async #both<M extends keyof Methods>(
     method: M,
     request: Methods[M][0],
     { forEtcd = request, fromEtcd, normalize }: Adapter<M> = {},
   ): Promise<Methods[M][1] | null> {
+    const revisions = this.#revisions;
     const calls = [
-      this.#node.call(method, request),
+      this.#node.call(method, revisions.fromEtcd(request)),
       this.#etcd
         .call(method, forEtcd)
         .then((one) => fromEtcd?.(request, one) ?? one, differences.rethrowFromEtcd),
     ] as const;
     const [ours, etcds] = await Promise.all(calls.map((call) => call.then(normalize, String)));
-    assertSame(ours, etcds, { method, request, revision: this.#requests.revision });
+    const response = await calls[1].catch(() => null);
+    const before = this.#requests.revision;
+    const revision = response === null ? before : (response.header?.revision ?? assert.fail());
+    await revisions.reach(revision);
+    const isWrite = revision > before && ["Put", "DeleteRange", "Txn"].includes(method);
+    assertSame(revisions.toEtcd(ours, isWrite), etcds, { method, request, revision: before });
     this.counts.requests += 1;
-    if (typeof ours === "string") {
-      this.counts.errors += 1;
-      return null;
-    }
-    const response = await calls[0];
-    this.#requests.revision = response.header?.revision ?? assert.fail("no header");
+    if (response === null) this.counts.errors += 1;
+    this.#requests.revision = revision;
     return response;
   }
 }
 
+interface Store {
+  readonly nodes: readonly TestNode[];
+  readonly token: string;
+  readonly hasGaps: boolean;
+}
+
+async function compare(t: TestContext, store: Store, requestsMin: number): Promise<void> {
+  using clients = new DisposableStack();
+  const etcd = clients.use(new GrpcClient((await startEtcd(t)).url));
+  const metadata = { token: store.token, "grpc-timeout": "60S" };
+  const nodes = store.nodes.map(({ etcdAddress }) =>
+    clients.use(new GrpcClient(`http://${etcdAddress}`, metadata)),
+  );
+  const revisions = store.hasGaps ? new RankedRevisions(nodes[0] ?? assert.fail()) : sameRevisions;
+  const comparison = new Comparison(etcd, nodes, revisions);
+  while (comparison.counts.requests < requestsMin) await comparison.round();
+  const { requests, errors, events } = comparison.counts;
+  t.diagnostic(`${requests} requests, ${errors} of them rejected by both; ${events} events`);
+  assert.ok(errors < requests / 3 && events > requests / 3, "the requests do too little");
+}
+
+// Use small pages, so that most ranges span several.
+const options = { servesEtcd: true, settings: { limits: { pageItemsMax: 3 } } };
+
 test(
   `${REQUESTS} random requests get the same responses and events as from etcd`,
   { timeout: 3_600_000 },
-  onCluster(
-    async (cluster, t) => {
-      using clients = new DisposableStack();
-      const etcd = clients.use(new GrpcClient((await startEtcd(t)).url));
-      const metadata = { token: await cluster.adminToken(), "grpc-timeout": "60S" };
-      const nodes = cluster.nodes.map(({ etcdAddress }) =>
-        clients.use(new GrpcClient(`http://${etcdAddress}`, metadata)),
-      );
-      const comparison = new Comparison(etcd, nodes);
-      while (comparison.counts.requests < REQUESTS) await comparison.round();
-      const { requests, errors, events } = comparison.counts;
-      t.diagnostic(`${requests} requests, ${errors} of them rejected by both; ${events} events`);
-      assert.ok(errors < requests / 3 && events > requests / 3, "the requests do too little");
-    },
-    // Use small pages, so that most ranges span several.
-    { servesEtcd: true, settings: { limits: { pageItemsMax: 3 } } },
-  ),
+  onCluster(async (cluster, t) => {
+    const token = await cluster.adminToken();
+    await compare(t, { nodes: cluster.nodes, token, hasGaps: false }, REQUESTS);
+  }, options),
 );
+
+test(`so do ${SHARDED_REQUESTS} on three shards that keep moving`, { timeout: 7_200_000 }, (t) => {
+  const shards = new MovingShards({ ...options, nodes: isLong ? 3 : 1 }, CUTS);
+  return shards.run(t, async ({ nodes }) => {
+    const token = await shards.store.shard(0).adminToken();
+    await compare(t, { nodes, token, hasGaps: true }, SHARDED_REQUESTS);
+  });
+});

@@ -23,6 +23,8 @@ const LONGEST = "b".repeat(4096);
 const KEYS = ["\0", "a", "a\0", "a/1", "a/2", "a0", "b", LONGEST, "c", "\xff", "\xff\xff"].map(
   toBytes,
 );
+/** Where shards are cut at first, so that even the first requests span them. */
+export const CUTS: readonly string[] = ["a/", "b", "a/2"];
 const BOUNDS = [...KEYS, ...["\0", "\0", "a/", `${LONGEST}\0`, "d"].map(toBytes)];
 const VALUES = ["", "\0", "x", "x", "y", "\xff", "z".repeat(2000)].map(toBytes);
 const LEASES = [1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)];
