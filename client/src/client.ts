@@ -69,7 +69,7 @@ import {
 } from "./options.ts";
 import type { EndpointView } from "./picking/endpoint.ts";
 import { defaultPickerSettings, Picker } from "./picking/picker.ts";
-import { type Call, Requester } from "./requester.ts";
+import { Requester } from "./requester.ts";
 import {
   type BatchItem,
   batchBody,
