@@ -106,16 +106,23 @@ export async function readPlan(
   shards: readonly ShardClient[],
   deadline: Deadline,
 ): Promise<RecoveryPlan | null> {
-  const read = async (): Promise<string> => {
-    await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
-    return JSON.stringify(shards.map(stateOf).map(fingerprintOf));
-  };
-  const first = await read();
-  if (first !== (await read())) return null;
+  const fingerprint = (): string => JSON.stringify(shards.map(stateOf).map(fingerprintOf));
+  await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
+  const first = fingerprint();
   const candidates = shards.map((shard) => ({
     clusterId: shard.clusterId,
     members: shard.report?.members ?? shard.links.map(({ address }) => address),
     state: stateOf(shard),
   }));
-  return planRecovery(candidates, highestRevision(shards) + 1);
+  const plan = planRecovery(candidates, highestRevision(shards) + 1);
+  // An intact shard must apply its decisions first, or it could adopt a range that the plan has
+  // given back to its source.
+  const isOrdered = (number: number): boolean =>
+    plan.steps.some(
+      ({ shard, step }) => shard === number && step.type === "reset" && step.isOrdered,
+    );
+  await Promise.all(
+    shards.map((one) => (isOrdered(one.number) ? one.sync(deadline) : one.readBarrier(deadline))),
+  );
+  return first === fingerprint() ? plan : null;
 }
