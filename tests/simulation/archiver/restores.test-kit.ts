@@ -99,9 +99,6 @@ export class Restores {
       coverage.count(`restores to ${wanted.type}`);
       return records;
     } catch (error) {
-      const isAmbiguous =
-        wanted.type === "time" && !this.areClocksRight && this.#truth.shards.length > 1;
-      if (isAmbiguous && codeOf(error) === "ARCHIVE_GAP") return new Map();
       if (codeOf(error) === "") throw error;
       throw new Violation(
         PROPERTIES.restorable,
@@ -118,28 +115,28 @@ export class Restores {
 
   async #restore(store: StoreCatalog, target: RestoreTarget, states: Map<string, ArchivedState>) {
     const { system, coverage } = this.#world;
-    const build = async (catalog: Catalog) => {
+    const build = async (catalog: Catalog, until: RestoreTarget) => {
       const createEngine = () => Promise.resolve(new MemoryEngine());
       const state =
         states.get(catalog.directory) ??
         new system.archive.ArchivedState({ archive: this.#archive, createEngine });
       states.set(catalog.directory, state);
-      await state.advance(catalog, target);
+      await state.advance(catalog, until);
+      this.#checkPosition(state.built, until);
       return state.built;
     };
-    const replay = async (catalog: Catalog) =>
-      (await build(catalog)).machine.summary.settings.sharding;
+    const replay = async (catalog: Catalog, until: RestoreTarget) =>
+      (await build(catalog, until)).machine.summary;
     const request = { archive: this.#archive, store, target, replay };
     const layout = await system.archive.readLayout(request);
     if (layout.length > 1 && states.size < layout.length) coverage.count("layouts from samples");
     const restored = new Map<string, KvRecord>();
     const owners: string[] = [];
     for (const shard of layout) {
-      const built = await build(shard.catalog);
+      const built = await build(shard.catalog, shard.target);
       const { settings } = built.machine.summary;
       system.archive.checkLayout(shard, settings.sharding);
       if (settings.sharding?.incoming) coverage.count(`restores inside a move, by ${target.type}`);
-      this.#checkPosition(built, target);
       const records = recordsOf(built.engine);
       for (const key of this.#truth.keys()) {
         const record = records.get(key);
@@ -149,7 +146,7 @@ export class Restores {
           continue;
         }
         owners.push(key);
-        this.#checkRecord({ key, record }, built, target);
+        this.#checkRecord({ key, record }, built, shard.target);
         if (record !== undefined) restored.set(key, record);
       }
     }
@@ -186,14 +183,8 @@ export class Restores {
     { machine: { summary } }: ArchivedState["built"],
     target: RestoreTarget,
   ): void {
-    const { owned, past } = summary.settings.sharding ?? {};
-    const isOwned = target.type === "revision" || owned?.some((one) => hasKey(one, key));
-    // For a key that has moved to another shard, expects the value that it had at the move.
-    const release = isOwned ? undefined : past?.findLast((one) => hasKey(one, key));
-    const revision =
-      target.type === "revision" ? target.revision : (release?.until ?? summary.revision);
+    const { revision } = target.type === "revision" ? target : summary;
     const expected = this.#truth.versions(key).findLast((one) => one.revision <= revision)?.record;
-    if (release && record === undefined && expected?.lease) return;
     assertProperty(sameRecord(record, expected), PROPERTIES.exact, () => {
       return `${key} at ${revision} is of ${record?.modRevision}, not of ${expected?.modRevision}`;
     });

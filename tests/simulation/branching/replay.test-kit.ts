@@ -38,14 +38,14 @@ export class Replay {
   async build(store: StoreCatalog, wanted: RestoreTarget): Promise<BuiltStore> {
     const { pinTarget, readLayout, checkLayout } = this.#world.system.archive;
     const target = pinTarget(store, wanted);
-    const replay = async (catalog: Catalog) =>
-      (await new Replay(this.#world).advance(0, catalog, target)).machine.summary.settings.sharding;
+    const replay = async (catalog: Catalog, until: RestoreTarget) =>
+      (await new Replay(this.#world).advance(0, catalog, until)).machine.summary;
     const archive = { store: this.#world.contents, cipher: NO_CIPHER };
     const shards: BuiltShard[] = [];
     for (const [number, shard] of (
       await readLayout({ archive, store, target, replay })
     ).entries()) {
-      const { engine, machine } = await this.advance(number, shard.catalog, target);
+      const { engine, machine } = await this.advance(number, shard.catalog, shard.target);
       checkLayout(shard, machine.summary.settings.sharding);
       shards.push({ engine: engine as MemoryEngine, sharding: shard.state });
     }

@@ -1,17 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { RestoreTarget } from "@kvcluster/protocol";
 import { SampleArchive, timelineAt } from "../../../testing/archive/sample-archive.ts";
 import {
   ALL_KEYS,
   firstShardState,
-  type Move,
   type ShardMap,
   type ShardState,
+  toRevision,
 } from "../../kv/index.ts";
 import { readLayout } from "./layout.ts";
 import { Timelines } from "./timelines.ts";
 
 const NAMES = ["a", "b", "c"];
+const FIRST: RestoreTarget = { type: "revision", revision: 1 };
 const owned = [{ ...ALL_KEYS, since: 1, source: 0, restsUntilMs: 0 }];
 
 function mapOf(count: number): ShardMap {
@@ -19,34 +21,41 @@ function mapOf(count: number): ShardMap {
   return { version: count, shards, prefixes: [""] } as unknown as ShardMap;
 }
 
-function copying(move: Pick<Move, "id" | "from" | "to">): Partial<ShardState> {
-  return { incoming: { move: { ...ALL_KEYS, ...move } } } as Partial<ShardState>;
-}
-
-/** Returns each shard's number of key ranges after restoring shards with these final states. */
-async function rangeCounts(...states: readonly Partial<ShardState>[]): Promise<unknown> {
+/** Restores shards that have these final states. Shard 0 reaches `revision` at the target. */
+async function layoutOf(states: readonly Partial<ShardState>[], target = FIRST, revision = 1) {
   const archive = new SampleArchive();
   for (const name of NAMES) new SampleArchive(name, archive.store).fulls(1).sample(1, []);
-  const layout = await readLayout({
+  return await readLayout({
     archive,
     store: await new Timelines(archive.store).read(timelineAt("a", 0)),
-    target: { type: "revision", revision: 1 },
+    target,
     replay: ({ directory }) => {
       const shard = NAMES.indexOf(directory);
-      return Promise.resolve({ ...firstShardState(shard, mapOf(3)), owned: [], ...states[shard] });
+      const sharding = { ...firstShardState(shard, mapOf(3)), owned: [], ...states[shard] };
+      const settings = { featureVersion: 1, sealingKey: null, sharding };
+      return Promise.resolve({ revision: toRevision(revision), settings });
     },
   });
-  return layout.map(({ state }) => state?.owned.length);
 }
 
-test("a shard that was added after the restore's target revision is included only if it owns a key range", async () => {
-  assert.deepEqual(await rangeCounts({ map: mapOf(2) }, { owned }, {}), [0, 1]);
-  assert.deepEqual(await rangeCounts({ map: mapOf(2) }, {}, { owned }), [0, 0, 1]);
+test("a restore has the shards that shard 0 lists at the target revision", async () => {
+  const layout = await layoutOf([{ map: mapOf(2) }, { owned }, {}]);
+  assert.deepEqual(
+    layout.map(({ state }) => state?.owned.length),
+    [0, 1],
+  );
 });
 
-test("a restore gives a half-moved key range to its destination shard, even if other shards have unfinished moves", async () => {
-  const source = { decided: { move: 6, until: 1, atMs: 0 } };
-  const target = copying({ id: 6, from: 0, to: 2 });
-  for (const other of [copying({ id: 5, from: 0, to: 1 }), copying({ id: 7, from: 2, to: 1 })])
-    assert.deepEqual(await rangeCounts(source, other, target), [0, 0, 1]);
+test("a restore fails if no shard has a complete copy of some keys", async () => {
+  await assert.rejects(layoutOf([{}, {}, {}]), { code: "ARCHIVE_GAP" });
+});
+
+test("a restore to a time takes all shards to shard 0's revision at that time, if all have archived it", async () => {
+  const time = { type: "time", timeMs: 1000 } as const;
+  const layout = await layoutOf([{ owned }], time);
+  assert.deepEqual(
+    layout.map(({ target }) => target),
+    [FIRST, FIRST, FIRST],
+  );
+  await assert.rejects(layoutOf([{ owned }], time, 2), /after the end of the archive/);
 });

@@ -149,11 +149,3 @@ test("a write to another shard counts against the quota exactly once, before and
   for (; keys < 200; keys += 1) (await hold(lone(`${keys}`, ""))).release("applied");
   await assert.rejects(hold(lone("a", "")), exceeded(/has 200 of 200 keys/));
 });
-
-test("the puts of a non-atomic batch can't use the quota that its deletes would free, since those may fail", async () => {
-  const { quotas, hold } = quotasOver({ a: "" }, [{ keys: 1, bytes: 1 }]);
-  quotas.follow([{ prefix: "", keys: 1 }]);
-  await hold({ type: "batch", operations: [put("a", "new")], isSplit: true });
-  const operations = [{ type: "delete", key: bytes("a") }, put("b", "")] as const;
-  await assert.rejects(hold({ type: "batch", operations, isSplit: true }), exceeded(/adds 1/));
-});

@@ -5,7 +5,6 @@ import {
   ALL_KEYS,
   byStart,
   covers,
-  findCut,
   hasKey,
   prefixInterval,
   type ShardEntry,
@@ -17,7 +16,6 @@ import {
   drain,
   fill,
   findHotspots,
-  gatherRemoved,
   MOVE_BYTES_MAX,
   type Proposal,
   rebalance,
@@ -65,7 +63,7 @@ class World {
       return this.filling.includes(at) ? "filling" : "active";
     };
     const shards = this.owned.map((_, at) => ({ clusterId: "", members: [], phase: phaseOf(at) }));
-    const map = { shards, prefixes: [""], wantedPrefixes: [""], goal: null };
+    const map = { shards, prefixes: [""], goal: null };
     return { map, surveys: shards.map((_, at) => this.survey(at)), nowMs: 1 };
   }
 
@@ -79,7 +77,7 @@ class World {
     for (let move = choose(this.facts); move !== null; move = choose(this.facts)) {
       const { start, end, from, to } = move;
       assert.ok(moves.push(move) < 100, "it oscillates");
-      assert.equal(findCut([""], move), null);
+      for (const bound of [start, end]) assert.ok(!/\/./.test(bound), "it cuts a partition");
       assert.ok(from !== to && covers(this.owned[from] ?? [], move));
       this.owned[from] = subtract(this.owned[from] ?? [], move);
       this.owned[to] = [...(this.owned[to] ?? []), { start, end, ...SETTLED }].sort(byStart);
@@ -134,13 +132,24 @@ test("the balancer moves nothing if the store is small, the range has just moved
   assert.equal(rebalance(full.facts), null);
 });
 
-test("a partition that is too large or too busy to be balanced by moving it is reported as a hotspot", () => {
+test("a key that is too busy to be balanced by moving it is reported as a hotspot", () => {
   const world = new World(3, [...uniform(5, 1, 1), [900, 1], [1, 9000]]);
   world.settle(rebalance);
-  const found = findHotspots(world.facts).map(
-    ({ kind, partition }) => `${kind} ${partition.start}`,
+  assert.deepEqual(
+    findHotspots(world.facts).map(({ key }) => key),
+    ["100006/"],
   );
-  assert.deepEqual(found.sort(), ["hot 100006/", "large 100005/"]);
+});
+
+test("a shard reports a very large partition in pieces, so that the balancer can split it", () => {
+  const chunks = new Chunks([""]);
+  chunks.begin(ALL_KEYS);
+  for (let number = 100; number < 300; number += 1) chunks.add(`a/${number}`, MIB);
+  assert.ok(covers(chunks.list, ALL_KEYS));
+  assert.deepEqual(
+    chunks.list.map(({ bytes }) => bytes / MIB),
+    [64, 64, 64, 8],
+  );
 });
 
 test("the balancer gives each new shard an equal share of the data as one key range, and empties a draining shard", () => {
@@ -182,19 +191,6 @@ test("when an empty store grows from two to four shards, every shard gets a key 
     world.owned.map((owned) => owned[0]?.start),
     ["", "h", "n", "u"],
   );
-});
-
-test("when a partition prefix is removed, the keys under a longer prefix that remains don't move back to shard 0", () => {
-  const leftAfter = (prefixes: readonly string[], wantedPrefixes: readonly string[]) => {
-    const world = new World(2, []);
-    world.fillAll();
-    world.settle((one) => gatherRemoved({ ...one, map: { ...one.map, prefixes, wantedPrefixes } }));
-    return world.owned[1]?.map(({ start, end }) => `${start} ${end}`);
-  };
-  assert.deepEqual(leftAfter(["", "p/"], ["p/"]), ["p/ p0"]);
-  assert.deepEqual(leftAfter([""], ["p/"]), ["p/ p0"]);
-  assert.deepEqual(leftAfter([""], ["p/q/"]), []);
-  assert.deepEqual(leftAfter(["", "p/"], [""]), ["n p/", "p0 {"]);
 });
 
 test("the balancer quickly finds that no move is allowed, without stalling shard 0's leader", () => {

@@ -18,7 +18,6 @@ const map: ShardMap = {
   version: move.id,
   shards: ["0", "1", "2"].map((clusterId) => ({ clusterId, members: [], phase: "active" })),
   prefixes: [""],
-  wantedPrefixes: [""],
   balances: false,
   retainMs: 0,
   goal: null,
@@ -30,7 +29,7 @@ const oldMap: ShardMap = { ...map, version: 2, shards: map.shards.slice(0, 2), m
 
 function nextStep(own: ShardState, source: ShardState): string | undefined {
   const states = [firstShardState(0, map), own, source];
-  const action = nextTargetAction({ map, own, states, revision: 1, mayFreeze: true });
+  const action = nextTargetAction({ map, own, states, mayFreeze: true });
   return action?.type === "propose" ? action.step.type : action?.type;
 }
 
@@ -45,4 +44,22 @@ test("a range move stops writes on the source shard only once that shard's copy 
   const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
   assert.equal(nextStep(own, firstShardState(2, oldMap)), "copy");
   assert.equal(nextStep(own, firstShardState(2, map)), "freeze");
+});
+
+test("a range is handed over only after its locks are gone and the copy has all changes up to then", () => {
+  const cursor = { key: move.end, revision: 8, sub: 0, record: 0, isCaughtUp: true };
+  const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
+  const steps = [null, 8, 7].map((settledAt) =>
+    nextStep(own, { ...firstShardState(2, map), frozen: { ...move, revision: 5, settledAt } }),
+  );
+  assert.deepEqual(steps, [undefined, "copy", "handover"]);
+});
+
+test("the target discards its copy of a canceled move, but not of a range that was handed over", () => {
+  const cursor = { key: move.end, revision: 8, sub: 0, record: 0, isCaughtUp: true };
+  const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
+  const steps = [null, 9].map((until) =>
+    nextStep(own, { ...firstShardState(2, map), decided: { move: move.id, until, atMs: 0 } }),
+  );
+  assert.deepEqual(steps, ["discard", undefined]);
 });

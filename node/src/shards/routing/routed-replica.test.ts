@@ -2,44 +2,52 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reads } from "./reads.ts";
-import { RoutedReplica, type Router } from "./routed-replica.ts";
+import { RoutedReplica } from "./routed-replica.ts";
+import type { Router } from "./spanning-write.ts";
 import type { Topology } from "./topology.ts";
 
-function shardAt(revision: number) {
-  const done = async (): Promise<void> => undefined;
-  return { position: { revision, compactRevision: 0 }, readBarrier: done, advanceTo: done };
-}
+const KEY = Uint8Array.of(1);
 
-/** Creates a routed request over two fake shards, which are at revisions 500 and 401. */
+/** Creates a routed request over two fake shards, whose barriers close revisions 400 and 500. */
 function makeRequest() {
-  const shards = [shardAt(500), shardAt(401)] as const;
+  const readAt: number[] = [];
+  const shardAt = (closed: number) => {
+    const position = { revision: 1, compactRevision: 0 };
+    const sync = async (): Promise<void> => {
+      position.revision = closed;
+    };
+    const reach = async (revision: number) => readAt.push(revision);
+    const call = async () => [{ type: "absent", revision: 1 }];
+    return { position, sync, reach, call };
+  };
+  const shards = [shardAt(400), shardAt(500)] as const;
   const topology = {
     layout: 0,
-    map: { prefixes: [""] },
+    revision: 500,
     deadline: () => null,
-    route: () => [{ shard: shards[topology.layout] }],
+    routeAll: () => [{ shard: shards[topology.layout] }],
     holders: () => 1 << topology.layout,
     membersOf: () => [shards[topology.layout]],
   };
   const options = { driver: () => ({ status: () => ({ state: { settings: {} } }) }) };
   const router = { topology, options, reads: new Reads(topology as unknown as Topology) };
-  const ranges = [{ start: Uint8Array.of(1), end: null }];
-  const request = { ranges, access: "read", writer: null } as const;
+  const request = { ranges: [{ start: KEY, end: null }], access: "read", writer: null } as const;
   const move = (): void => {
     topology.layout = 1;
   };
-  return { replica: new RoutedReplica(router as unknown as Router, request), move };
+  return { replica: new RoutedReplica(router as unknown as Router, request), move, readAt };
 }
 
-test("after a key moves to another shard, a new watch starts at the new shard's revision, not the old shard's", async () => {
-  const { replica, move } = makeRequest();
+test("if a key moves during a read barrier, the read waits for the new owner's revision", async () => {
+  const { replica, move, readAt } = makeRequest();
   const barrier = replica.readBarrier(1000);
   move();
   await barrier;
-  assert.equal((await replica.summary()).revision, 401);
+  assert.equal((await replica.getAt(KEY, null, "visible")).revision, 500);
+  assert.deepEqual(readAt, [500]);
 });
 
-test("a read of a past revision reports an up-to-date store revision even if its key range just changed shards", async () => {
+test("a request reports the store's revision, even if its keys move to a shard that is behind", async () => {
   const { replica, move } = makeRequest();
   await replica.catchUp({ revision: 7, stale: null }, 1000);
   move();

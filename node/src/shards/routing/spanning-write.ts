@@ -41,6 +41,8 @@ import type { Piece, Topology } from "./topology.ts";
 /** How often the time that a part may stay prepared doubles, for writes that take that long. */
 const HOLD_DOUBLINGS_MAX = 5;
 const BACKOFF_MS_MAX = 50;
+/** A part's failures that other writes cause. A missing key still existed at the snapshot. */
+const CONFLICTS: readonly CommandFailure[] = ["CONFLICT", "LOCKED", "KEY_NOT_FOUND"];
 
 export interface Router {
   readonly options: ShardsOptions;
@@ -100,7 +102,9 @@ export class SpanningWrite {
     const { code } = outcome.result;
     if (code === "WRONG_SHARD") return null;
     const isFinal = mark !== undefined && code !== "DEMOTED" && !isRetriedByProposer(code);
-    return isFinal ? await decide({ type: "reject", code }) : outcome;
+    if (isFinal) return await decide({ type: "reject", code });
+    // A shard that rejects its part reports its own revision, which may be far behind.
+    return this.#failure(code, Math.max(revision, outcome.result.revision));
   }
 
   /** Returns the revision at which the comparisons are evaluated. */
@@ -188,7 +192,7 @@ export class SpanningWrite {
   /** Turns a conflict with another write into a new attempt. */
   async #afterAttempt(outcome: NonNullable<Outcome>, tookMs: number): Promise<Outcome> {
     const { result } = outcome;
-    if (result.type !== "failed" || !["CONFLICT", "LOCKED"].includes(result.code)) return outcome;
+    if (result.type !== "failed" || !CONFLICTS.includes(result.code)) return outcome;
     // A quota's conflict needs a new proposal, which only the caller can build.
     if (result.code === "CONFLICT" && "growthMax" in this.#request.command) return outcome;
     this.#conflicts += 1;

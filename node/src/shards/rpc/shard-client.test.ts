@@ -15,6 +15,6 @@ test("if a shard's current revision can't be read from disk, a read fails but an
   const local = { propose: async () => result, countLeases: async () => 0 } as unknown as Handlers;
   const shard = new ShardClient(setup, { number: 0, clusterId: "", local, onState: () => {} });
   const deadline = new Deadline(setup.runtime, 1000);
-  assert.equal(await shard.step({ type: "advance", revision: 2 }, deadline), result);
+  assert.equal(await shard.step({ type: "advance" }, deadline), result);
   await assert.rejects(shard.call("countLeases", null, deadline), { code: "CORRUPT" });
 });

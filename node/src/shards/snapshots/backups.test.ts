@@ -44,7 +44,7 @@ function makeStore() {
       ...{ number, snapshots, position: shard },
       links: [{ address: {}, report: {}, problem: null, call }],
       refresh: () => undefined,
-      readBarrier: () => undefined,
+      sync: () => undefined,
       step: async (step: ShardStep) => shard.step(step),
     };
   };
@@ -54,7 +54,7 @@ function makeStore() {
   return { world, home, backups: new Backups(setup, topology as unknown as Topology) };
 }
 
-test("if pausing a shard's writes for a backup takes too long, the backup discards its snapshots and starts over", async () => {
+test("if pausing writes for a backup takes too long, the backup discards its snapshots and starts over", async () => {
   const { world, home, backups } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened > 1) return;

@@ -1,0 +1,196 @@
+/** Tests the locks and the durability of a shard's part of a write that spans shards. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
+import { outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
+import {
+  assertSame,
+  bytes,
+  configurationEntry,
+  members,
+  ORIGIN,
+  put,
+  readerOf,
+  remove,
+} from "../../../testing/mvcc/state.ts";
+import { SnapshotImport } from "../../mvcc/snapshot/import.ts";
+import { forceNewCluster } from "../../mvcc/snapshot/restore.ts";
+import { prefixInterval } from "../shard/intervals.ts";
+import { type Guard, ledgerOf, type Part } from "../shard/ledger.ts";
+import { type Command, toRevision } from "../types.ts";
+
+const LIMITS = { keysMax: 9, bytesMax: 2 ** 20 };
+
+function absent(key: string): Guard {
+  const range = { start: bytes(key), end: null };
+  return { comparison: { range, target: "version", operator: "=", operand: 0 }, holds: true };
+}
+
+function deleting(start: string, end: string): Part {
+  const range = { start: bytes(start), end: bytes(end) };
+  return partOf([], { writes: [{ sub: 0, write: { type: "delete", range } }] });
+}
+
+test("a prepared part changes no key, and blocks only writes to the keys that it writes or guards", () => {
+  const store = new ShardedStore("m");
+  const shard = store.shard(1);
+  const { revision } = shard;
+  store.prepare(1, 7, partOf(["m"], { guards: [absent("n")] }));
+  store.prepare(1, 8, deleting("p", "q"));
+  assert.deepEqual([shard.revision, shard.machine.summary.keys], [revision, 0]);
+  const all: Command = { type: "deleteRange", start: bytes("n"), end: bytes("z"), ...LIMITS };
+  for (const command of [remove("m"), put("n", "v"), put("p/new", "v"), all])
+    assert.equal(outcomeOf(store.write(1, command)), "LOCKED");
+  for (const key of ["m\0", "o", "q"]) assert.equal(outcomeOf(store.write(1, put(key, ""))), "put");
+});
+
+test("two parts may guard the same key, but neither may use a key that the other writes", () => {
+  const store = new ShardedStore("m");
+  store.prepare(1, 1, partOf(["m"], { guards: [absent("n")] }));
+  const others = [partOf(["m"]), partOf(["n"]), partOf([], { guards: [absent("m")] })];
+  for (const part of others) assert.equal(outcomeOf(store.prepare(1, 2, part)), "LOCKED");
+  assert.equal(
+    outcomeOf(store.prepare(1, 2, partOf(["o"], { guards: [absent("n")] }))),
+    "settings",
+  );
+});
+
+test("a part that fails a check locks nothing", () => {
+  const store = new ShardedStore("m");
+  for (const key of ["n", "o"]) store.write(1, put(key, "v"));
+  const write = { type: "put", key: bytes("m"), value: bytes(""), returnsPrevious: false } as const;
+  const parts = {
+    WRONG_SHARD: partOf(["m", "a"]),
+    CONFLICT: partOf(["m"], { guards: [absent("n")] }),
+    LEASE_NOT_FOUND: partOf([], { writes: [{ sub: 0, write: { ...write, lease: 1n } }] }),
+    KEY_NOT_FOUND: partOf([], { writes: [{ sub: 0, write: { ...write, mustExist: true } }] }),
+    RANGE_TOO_LARGE: { ...deleting("m", "z"), keysMax: 1 },
+  };
+  for (const [code, part] of Object.entries(parts))
+    assert.equal(outcomeOf(store.prepare(1, 7, part)), code);
+  assert.equal(outcomeOf(store.write(1, put("m", "v"))), "put");
+});
+
+test("an abort releases one part, and an expiry those below the watermark", () => {
+  const store = new ShardedStore("m");
+  const shard = store.shard(1);
+  const keys = ["m", "n", "o"];
+  for (const [id, key] of keys.entries()) {
+    const step = { type: "prepare", id, snapshot: id, holdMs: 1, part: partOf([key]) } as const;
+    assert.deepEqual([shard.step(step), shard.step(step)].map(outcomeOf), ["settings", "settings"]);
+  }
+  const outcomes = () => keys.map((key) => outcomeOf(store.write(1, put(key, "v"))));
+  shard.step({ type: "abort", id: 2 });
+  assert.deepEqual(outcomes(), ["LOCKED", "LOCKED", "put"]);
+  store.write(1, { type: "shard", step: { type: "expire", watermark: 1 } });
+  assert.deepEqual(outcomes(), ["put", "LOCKED", "put"]);
+  assert.deepEqual(
+    [0, 1, 2].filter((id) => shard.reader.preparedPart(id)),
+    [1],
+  );
+});
+
+test("a shard limits the number and the total size of its parts, but accepts one of any size", () => {
+  const store = new ShardedStore("m", "t");
+  for (let id = 0; id < 256; id += 1)
+    assert.equal(outcomeOf(store.prepare(1, id, partOf([`m${id}`]))), "settings");
+  assert.equal(outcomeOf(store.prepare(1, 256, partOf(["n"]))), "LOCKED");
+  const value = new Uint8Array(9 * 2 ** 20);
+  const write = { type: "put", key: bytes("t"), value, returnsPrevious: false } as const;
+  const large = partOf([], { writes: [{ sub: 0, write }] });
+  assert.equal(outcomeOf(store.prepare(2, 1, large)), "settings");
+  assert.equal(outcomeOf(store.prepare(2, 2, partOf(["u"]))), "LOCKED");
+});
+
+test("a committed part stores the whole write's result for its retries", () => {
+  const store = new ShardedStore("m");
+  const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16), key: "n" };
+  store.prepare(1, 7, partOf(["m"], { mark }));
+  assert.equal(outcomeOf(store.prepare(1, 8, partOf([], { mark }))), "LOCKED");
+  const committed = store.commit(7);
+  store.deliver(1);
+  const retried = store.prepare(1, 8, partOf(["m"], { mark }));
+  assert.ok(retried.type === "repeated");
+  assert.deepEqual(store.shard(1).reader.idempotencyRecord(retried.record)?.result, committed);
+});
+
+test("a committed part is applied even after its range was frozen, and the freeze settles then", () => {
+  const store = new ShardedStore("m");
+  const move = store.beginMove(prefixInterval("m"), 1, 0);
+  store.prepare(1, 7, partOf(["m"]));
+  store.write(1, { type: "shard", step: { type: "freeze", move } });
+  assert.equal(store.shard(1).state.frozen?.settledAt, null);
+  assert.equal(outcomeOf(store.prepare(1, 8, partOf(["m2"]))), "WRONG_SHARD");
+  const { revision } = store.commit(7);
+  store.deliver(1);
+  assert.equal(store.modRevision(1, "m"), revision);
+  assert.equal(store.shard(1).state.frozen?.settledAt, revision);
+});
+
+test("a committed part is applied even after its shard became read-only", () => {
+  const store = new ShardedStore("m");
+  store.prepare(1, 7, partOf(["m"]));
+  const { revision } = store.commit(7);
+  store.shard(1).apply({ type: "archive", step: { type: "demote" } });
+  store.deliver(1);
+  assert.equal(store.modRevision(1, "m"), revision);
+  assert.equal(outcomeOf(store.prepare(1, 8, partOf(["n"]))), "DEMOTED");
+});
+
+test("a re-encryption waits for the parts that may have values with the old key", () => {
+  const store = new ShardedStore("m");
+  const shard = store.shard(1);
+  store.prepare(1, 7, partOf(["m"]));
+  const settings = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" } };
+  shard.apply({ type: "changeSettings", configurationIndex: 0, settings });
+  shard.apply({ type: "beginReencryption" });
+  const reencrypt = () => {
+    const startedAt = shard.machine.summary.settings.reencryption?.startedAt ?? assert.fail();
+    shard.apply({ type: "reencrypt", startedAt, keys: 0, from: bytes(""), next: null, values: [] });
+    return shard.machine.summary.settings.reencryption?.next === null;
+  };
+  assert.equal(reencrypt(), false);
+  assert.equal(outcomeOf(store.prepare(1, 8, partOf(["n"]))), "SEALING_KEY_REPLACED");
+  const { revision } = store.commit(7);
+  store.deliver(1);
+  assert.deepEqual([store.modRevision(1, "m"), reencrypt()], [revision, true]);
+});
+
+/** Returns a store in which write 7 is committed, but only shard 0 knows that. */
+function halfApplied(): { readonly store: ShardedStore; readonly revision: number } {
+  const store = new ShardedStore("m");
+  for (const { machine, term } of store.shards) {
+    const entry = configurationEntry(machine.summary.appliedIndex + 1, members(1));
+    machine.apply([{ ...entry, term }], ORIGIN);
+  }
+  store.prepare(1, 7, partOf(["m"], { guards: [absent("n")] }));
+  return { store, revision: store.commit(7).revision };
+}
+
+test("locks and decisions survive a restart", () => {
+  const { store, revision } = halfApplied();
+  for (const shard of store.shards) shard.restart();
+  assert.equal(outcomeOf(store.prepare(1, 8, partOf(["n"]))), "LOCKED");
+  store.deliver(1);
+  store.shard(1).restart();
+  assert.equal(store.modRevision(1, "m"), revision);
+  assert.equal(outcomeOf(store.prepare(1, 8, partOf(["n"]))), "settings");
+});
+
+test("a snapshot has the parts and decisions, and a new cluster that is made from it drops them", () => {
+  for (const { machine, reader } of halfApplied().store.shards) {
+    const rowsOf = (one: typeof reader) => [...one.decisions(1, 0, 9), one.preparedPart(7)];
+    const source = machine.exportSnapshot();
+    const engine = new MemoryEngine();
+    const target = new SnapshotImport(engine, source.metadata);
+    for (let chunk = source.next(); chunk !== null; chunk = source.next()) target.write(chunk);
+    source.close();
+    assert.deepEqual(target.finish(), machine.summary);
+    assert.notDeepEqual(rowsOf(reader), [undefined]);
+    assertSame(rowsOf(readerOf(engine)), rowsOf(reader));
+    const cluster = { configuration: members(1), revision: toRevision(1000) };
+    const { settings } = forceNewCluster(engine, cluster);
+    assert.deepEqual(ledgerOf(settings), { participants: [], handedOver: 0, parts: [] });
+    assert.deepEqual(rowsOf(readerOf(engine)), [undefined]);
+  }
+});
