@@ -43,7 +43,7 @@ async function output(line: string): Promise<string> {
 scenario("kv shards moves a prefix, and shows where keys are", async () => {
   await output("put users/anna/name Anna");
   assert.equal(await output("shards move users/anna/ 1"), '"users/anna/" is on shard 1\n');
-  assert.equal(await output("shards which users/anna/x"), 'shard 1\n');
+  assert.equal(await output("shards which users/anna/x"), "shard 1\n");
   assert.equal(await output("shards which other --json"), '{"shard":0}\n');
   assert.match(await output("shards"), /^"users\/anna\/" to "users\/anna0" +1 /m);
   assert.equal(await output("shards move users/anna/x 0"), '"users/anna/x" is on shard 0\n');

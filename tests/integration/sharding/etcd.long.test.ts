@@ -10,7 +10,6 @@ import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 
 const store = new ShardedStore(3, { nodes: 1, servesEtcd: true });
 const SHARDS = [0, 1, 2];
-const UNAVAILABLE = 14;
 let token = "";
 
 before(() =>
@@ -125,7 +124,7 @@ scenario("a Txn compares a key on one shard, and reads and writes keys on the ot
   const txn = {
     compare: [{ key: guard, target: "CREATE", result: "GREATER", create_revision: 0 }],
     success: [{ request_put: { key: other } }, { request_put: { key: one } }],
-    failure: [{ request_range: { key: one, range_end: other, count_only: true } }],
+    failure: [{ request_range: { key: one } }],
   };
   assert.notEqual((await client.call("kv/txn", txn)).succeeded, true);
   assert.equal(await store.via(0).get("a/t"), null);
@@ -180,26 +179,24 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
 });
 
 scenario(
-  "while a shard is down, a lease renewal fails only if authorizing it needs to look up keys on that shard",
+  "a lease is granted, renewed and revoked while a shard with its keys is down",
   async () => {
     using client = grpc(1);
     using json = gateway(1);
-    const [healthy, affected] = [await grant(), await grant()];
-    await json.call("kv/put", { key: base64("c/own"), lease: `${healthy}` });
-    // Put this lease's keys under two prefixes, so that renewing it requires looking them up.
-    await json.call("kv/put", { key: base64("a/leased"), lease: `${affected}` });
-    await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
+    const [kept, revoked] = [await grant(), await grant()];
+    for (const [name, lease] of Object.entries({ kept, revoked }))
+      for (const key of [`a/${name}`, `c/${name}`])
+        await json.call("kv/put", { key: base64(key), lease: `${lease}` });
+    let revision = 0;
     await whileDown(2, async () => {
-      const stream = client.open("LeaseKeepAlive");
-      for (const ID of [healthy, affected, healthy]) stream.send({ ID });
-      const renewed = [await stream.next(), await stream.next()];
-      assert.deepEqual(
-        renewed.map((one) => one?.TTL && one.ID),
-        [healthy, healthy],
-      );
-      const alone = client.call("LeaseKeepAlive", { ID: affected });
-      await assert.rejects(alone, new RegExp(`${UNAVAILABLE}: .*SHARD_UNAVAILABLE`));
+      await json.call("kv/put", { key: base64("b/new"), lease: `${await grant()}` });
+      assert.equal((await client.call("LeaseKeepAlive", { ID: kept })).TTL, 600n);
+      revision = Number((await client.call("LeaseRevoke", { ID: revoked })).header?.revision);
+      assert.equal(await store.via(1).get("a/revoked"), null);
     });
+    assert.notEqual(await store.via(2).get("c/revoked", { revision: revision - 1 }), null);
+    assert.equal(await store.via(2).get("c/revoked", { revision }), null);
+    assert.notEqual(await store.via(2).get("c/kept"), null);
   },
 );
 

@@ -194,19 +194,15 @@ scenario(
   },
 );
 
-scenario(
-  "a range that is rewritten faster than it's copied still moves",
-  {},
-  async (store) => {
-    const value = "v".repeat(200_000);
-    const rewrite = () =>
-      Promise.all(Array.from({ length: 32 }, (_, at) => store.via(0).put(`m/${at}`, value)));
-    await rewrite();
-    await underWrites(rewrite, async () => {
-      for (const shard of [1, 0]) await store.move("m/", shard);
-    });
-  },
-);
+scenario("a range that is rewritten faster than it's copied still moves", {}, async (store) => {
+  const value = "v".repeat(200_000);
+  const rewrite = () =>
+    Promise.all(Array.from({ length: 32 }, (_, at) => store.via(0).put(`m/${at}`, value)));
+  await rewrite();
+  await underWrites(rewrite, async () => {
+    for (const shard of [1, 0]) await store.move("m/", shard);
+  });
+});
 
 scenario(
   "the shard balancer automatically moves ranges off a shard that holds most of the data",
