@@ -76,7 +76,7 @@ const orderBugs: readonly Mutant[] = [
     bug: "a stamp is valid in a later term",
     seenIn: ORDER,
     edits: [edit(APPLY, "stamp.term !== view.term || ")],
-    caughtBy: violatesInElection("closed"),
+    caughtBy: violatesInElection("past", "closed", "watch"),
   },
   {
     bug: "shard 0 lets a deposed leader close a revision",

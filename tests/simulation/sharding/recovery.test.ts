@@ -119,8 +119,8 @@ class Store {
     for (let step = 0; step < steps && running.length > 0; step += 1) {
       const shard = this.#random.pick(running);
       // A shard writes only after a call to shard 0, so it may learn of a handover much later.
-      const mayWrite =
-        shard.state.shard === 0 || (this.#random.chance(0.5) && this.#reserve(shard));
+      const calls = this.#random.chance(shard.state.frozen === null ? 0.8 : 0.05);
+      const mayWrite = shard.state.shard === 0 || (calls && this.#reserve(shard) !== null);
       if (mayWrite) this.#write(shard, this.#random.pick(KEYS));
       this.#lead(shard);
       if (shard.state.shard === 0) this.#coordinate(shard.state.map);

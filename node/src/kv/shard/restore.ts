@@ -28,10 +28,12 @@ export function restoreShards(
       tenures.push({ ...part, since: 0, source, restsUntilMs });
     unowned = subtract(unowned, range);
   };
-  // If shard 0 was lost during a handover, only the target may have learned of it.
-  const kept = states.flatMap(({ shard, owned }) =>
-    intact.includes(shard) ? owned.map((tenure) => ({ ...tenure, shard })) : [],
-  );
+  // If shard 0 was lost during a handover, only the target may have learned of it. So an intact
+  // shard keeps a frozen range only if no other shard has a newer copy.
+  const kept = states.flatMap(({ shard, owned, frozen }) => {
+    const serving = frozen === null ? owned : subtract(owned, frozen);
+    return intact.includes(shard) ? serving.map((tenure) => ({ ...tenure, shard })) : [];
+  });
   for (const { shard, start, end } of kept.sort((one, other) => other.since - one.since))
     assign(shard, { start, end });
   // Give each unowned key range to the shard whose complete copy of it is the newest.
