@@ -196,7 +196,9 @@ const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "ar
 export const SAMPLE_COMMANDS: readonly Command[] = [
   ...commands,
   ...conditions.map((condition): Command => ({ ...put, condition })),
-  ...commands.filter(isStampable).map((command): Command => ({ type: "stamped", stamp, command })),
+  ...commands.flatMap((command: Command): Command[] =>
+    isStampable(command) ? [{ type: "stamped", stamp, command }] : [],
+  ),
   ...SAMPLE_IMPORT,
   ...shardSteps.map((step): Command => ({ type: "shard", step })),
   ...archiveSteps.map((step): Command => ({ type: "archive", step })),

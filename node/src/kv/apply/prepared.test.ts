@@ -16,8 +16,8 @@ import {
 import { SnapshotImport } from "../../mvcc/snapshot/import.ts";
 import { forceNewCluster } from "../../mvcc/snapshot/restore.ts";
 import { prefixInterval } from "../shard/intervals.ts";
-import { type Guard, ledgerOf, type Part } from "../shard/ledger.ts";
-import { type Command, toRevision } from "../types.ts";
+import { ledgerOf } from "../shard/ledger.ts";
+import { type Command, type Guard, type Part, toRevision } from "../types.ts";
 
 const LIMITS = { keysMax: 9, bytesMax: 2 ** 20 };
 

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
 import { appliedUpTo, endOf, term } from "../../../testing/replica/replica.ts";
-import type { Command } from "../../kv/index.ts";
+import {
+  type ClusterSettings,
+  type Command,
+  type CommandResult,
+  toRevision,
+} from "../../kv/index.ts";
 import type { LeaseChange } from "../ports.ts";
 import { Lessor } from "./lessor.ts";
 
@@ -20,6 +26,7 @@ class Leader {
   role: "leader" | "follower" = "leader";
   term = 1;
   nowMs = 0;
+  settings: ClusterSettings = appliedUpTo(9).summary.settings;
   /** Whether the fake leader's disk has free space. */
   hasSpace = true;
   /** Since when the fake leader can't apply entries, or null if it can. */
@@ -31,6 +38,7 @@ class Leader {
   readonly proposed: Command[] = [];
   /** A hook that the test sets to control the outcome of each proposal. */
   propose: () => Promise<unknown> = () => Promise.resolve();
+  result: CommandResult = { type: "deleted", revision: toRevision(1), count: 0 };
   /** Completes the heartbeat round that confirms the leadership. */
   confirm: () => void = () => undefined;
   readonly lessor = new Lessor({
@@ -56,7 +64,7 @@ class Leader {
       }),
     propose: (command) => {
       this.proposed.push(command);
-      return this.propose();
+      return this.propose().then(() => this.result);
     },
     takesExpiry: () => this.hasSpace,
   });
@@ -64,10 +72,14 @@ class Leader {
   /** Applies entries of the present term. */
   apply(...leases: readonly LeaseChange[]): void {
     const { summary, ...applied } = appliedUpTo(9);
-    const appliedTerm = term(this.term);
+    const [appliedTerm, settings] = [term(this.term), this.settings];
     // Apply an empty batch first: a new leader ignores the lease changes in its first batch.
     for (const batch of [[], leases]) {
-      this.lessor.applied({ ...applied, summary: { ...summary, appliedTerm }, leases: batch });
+      this.lessor.applied({
+        ...applied,
+        summary: { ...summary, appliedTerm, settings },
+        leases: batch,
+      });
     }
   }
 
@@ -219,4 +231,23 @@ test("leases with many keys expire one at a time, and leases with few keys don't
   assert.deepEqual(await leader.run(1000), [1n, 4n]);
   applied.resolve();
   assert.deepEqual(await leader.run(2000), [2n, 3n]);
+});
+
+test("an expiry that a backup's pause has rejected is proposed again", async () => {
+  const leader = new Leader();
+  const { result } = leader;
+  leader.result = { ...result, type: "failed", code: "WRONG_SHARD", current: toRevision(0) };
+  leader.apply(granted(1n, 100));
+  assert.ok((await leader.run(1000)).length > 1);
+  leader.result = result;
+  assert.deepEqual(await leader.run(3000), [1n]);
+});
+
+test("only shard 0 expires leases", async () => {
+  for (const [shard, expired] of [[1n], []].entries()) {
+    const leader = new Leader();
+    leader.settings = new ShardMachine(shard).machine.summary.settings;
+    leader.apply(granted(1n, 100));
+    assert.deepEqual(await leader.run(1000), expired);
+  }
 });

@@ -18,7 +18,7 @@ function requestsOf(own: "leader" | "follower"): {
     monotonicMs: () => 0,
     status: () => ({ role: own, term: term(1) }),
     confirm: () => Promise.resolve(),
-    propose: () => Promise.resolve(),
+    propose: () => assert.fail("not used"),
     stalledMs: () => 0,
     takesExpiry: () => true,
   });

@@ -64,7 +64,7 @@ function connectTo(propose: Handlers["propose"], clock: { readonly nowMs: number
     network: { connect },
     driver: () => ({ reader: { position } }),
   } as unknown as ShardsOptions;
-  const server = new ShardServer(setup, { propose } as Handlers);
+  const server = new ShardServer(setup, { handlers: { propose } as Handlers, position });
   const listener = { onPosition: () => undefined, onStatus: () => undefined };
   return new Link({ name: "a", peerAddress: "a:1", clusterId: "" }, setup, listener);
 }

@@ -10,9 +10,10 @@ test("if a shard's current revision can't be read from disk, a read fails but an
     throw new ReplicaError("CORRUPT", "a damaged row");
   };
   const runtime = { monotonicMs: () => 0 };
-  const setup = { runtime, driver: () => ({ reader: { position } }) } as unknown as ShardsOptions;
+  const setup = { runtime } as unknown as ShardsOptions;
   const result = { type: "settings", revision: 2 };
-  const local = { propose: async () => result, countLeases: async () => 0 } as unknown as Handlers;
+  const handlers = { propose: async () => result, countLeases: async () => 0 };
+  const local = { handlers: handlers as unknown as Handlers, position };
   const shard = new ShardClient(setup, { number: 0, clusterId: "", local, onState: () => {} });
   const deadline = new Deadline(setup.runtime, 1000);
   assert.equal(await shard.step({ type: "advance" }, deadline), result);
