@@ -64,17 +64,17 @@ components:
         415, `UNSUPPORTED_ENCODING` 415, `EXPECTATION_FAILED` 417, `HEADERS_TOO_LARGE` 431,
         `UNAUTHENTICATED` 401, `TOKEN_INVALID` 401, `TOKEN_EXPIRED` 401, `TOKEN_NOT_YET_VALID` 401,
         `LOGIN_FAILED` 401, `FORBIDDEN` 403, `LIMIT_REACHED` 429, `KEY_NOT_FOUND` 404,
-        `CONDITION_FAILED` 412, `CROSS_PARTITION` 400, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED`
-        422, `RANGE_TOO_LARGE` 422, `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422,
-        `TOO_MANY_LEASES` 409, `QUOTA_EXCEEDED` 409, `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED`
-        410, `MEMBER_NOT_FOUND` 404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409,
-        `CHANGE_REJECTED` 409, `INTERNAL` 500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503,
-        `SHARD_UNAVAILABLE` 503, `OVERLOADED` 503, `SHUTTING_DOWN` 503, `NOT_BOOTSTRAPPED` 503,
-        `STARTING` 503, `REMOVED` 503, `CORRUPT` 503, `NEWER_VERSION` 503, `IMPORT_IN_PROGRESS` 503,
-        `DEMOTED` 409, `BACKUP_DISABLED` 409, `SHARDING_INVALID` 400, `SHARDING_CONFLICT` 409,
-        `IMPORT_CONFLICT` 409, `IMPORT_INVALID` 422, `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING`
-        503, `STALENESS_EXCEEDED` 503, `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE`
-        503, `NODE_LOST` 502"
+        `CONDITION_FAILED` 412, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED` 422, `RANGE_TOO_LARGE`
+        422, `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422, `TOO_MANY_LEASES` 409,
+        `QUOTA_EXCEEDED` 409, `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED` 410, `MEMBER_NOT_FOUND`
+        404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409, `CHANGE_REJECTED` 409, `INTERNAL`
+        500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503, `SHARD_UNAVAILABLE` 503, `OVERLOADED` 503,
+        `SHUTTING_DOWN` 503, `NOT_BOOTSTRAPPED` 503, `STARTING` 503, `REMOVED` 503, `CORRUPT` 503,
+        `NEWER_VERSION` 503, `IMPORT_IN_PROGRESS` 503, `DEMOTED` 409, `BACKUP_DISABLED` 409,
+        `SHARDING_INVALID` 400, `SHARDING_CONFLICT` 409, `IMPORT_CONFLICT` 409, `IMPORT_SHARDED`
+        409, `IMPORT_INVALID` 422, `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING` 503,
+        `STALENESS_EXCEEDED` 503, `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE` 503,
+        `NODE_LOST` 502"
     PutResponse:
       type: object
       required:
@@ -2920,12 +2920,6 @@ paths:
           required: false
           description: Deletes every key in the store
         - schema:
-            type: boolean
-          in: query
-          name: atomic
-          required: false
-          description: "false: may span the partitions of a sharded store, each of which is all or nothing"
-        - schema:
             type: integer
             minimum: 1
           in: query
@@ -2980,12 +2974,6 @@ paths:
             schema:
               $ref: "#/components/schemas/BatchRequest"
       parameters:
-        - schema:
-            type: boolean
-          in: query
-          name: atomic
-          required: false
-          description: "false: may span the partitions of a sharded store, each of which is all or nothing"
         - schema:
             type: integer
             minimum: 1
@@ -4396,9 +4384,7 @@ paths:
                   - version
                   - confirmed
                   - retainMs
-                  - dryRun
                   - prefixes
-                  - pendingPrefixes
                   - balance
                   - settled
                   - shards
@@ -4419,45 +4405,11 @@ paths:
                     type: integer
                     minimum: 0
                     description: How long a drained shard still serves its history
-                  dryRun:
-                    type: array
-                    items:
-                      type: object
-                      required:
-                        - subject
-                        - issuer
-                        - requests
-                        - partitions
-                        - lastSeen
-                      properties:
-                        subject:
-                          type: string
-                        issuer:
-                          type: string
-                        requests:
-                          type: integer
-                          minimum: 0
-                        partitions:
-                          type: string
-                          description: A description of two partitions that the client's latest request spanned
-                        lastSeen:
-                          type: string
-                          description: When the client last sent such a request (RFC 3339)
-                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
-                      Each node reports those that it has served since its start, at most the latest
-                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
-                    description: The declared prefixes in force
-                  pendingPrefixes:
-                    anyOf:
-                      - type: array
-                        items:
-                          type: string
-                      - type: "null"
-                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
+                    description: The hints for the balancer
                   balance:
                     type: boolean
                     description: Whether the balancer is on
@@ -4687,11 +4639,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -4772,11 +4722,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -4808,29 +4756,21 @@ paths:
                       type: object
                       required:
                         - shard
-                        - kind
-                        - partition
+                        - key
                       properties:
                         shard:
                           type: integer
                           minimum: 0
-                        kind:
-                          enum:
-                            - hot
-                            - large
-                        partition:
-                          anyOf:
-                            - type: object
-                              properties:
-                                key:
-                                  type: string
-                                  description: The key, when it is UTF-8
-                                keyBase64:
-                                  type: string
-                                  description: The key in base64, when it is not UTF-8
-                            - type: "null"
-                          description: Null for the default partition
-                    description: Partitions that keep a shard out of balance
+                        key:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                    description: Keys so busy that they overload a shard
         default:
           description: A problem document (RFC 9457)
           content:
@@ -4839,7 +4779,7 @@ paths:
                 $ref: "#/components/schemas/Problem"
     put:
       operationId: putV1Shards
-      summary: Declare the shards and prefixes. The data moves in the background
+      summary: Set the shards or the hints for the balancer. The data moves in the background
       description: Requires the verb `admin`.
       requestBody:
         required: true
@@ -4847,17 +4787,7 @@ paths:
           application/json:
             schema:
               type: object
-              required:
-                - prefixes
-                - shards
               properties:
-                prefixes:
-                  type: array
-                  items:
-                    type: string
-                    maxLength: 256
-                  maxItems: 64
-                  description: The prefixes whose direct children are partitions. Each is empty or ends in `/`
                 shards:
                   type: array
                   items:
@@ -4893,6 +4823,14 @@ paths:
                     additionalProperties: false
                   maxItems: 15
                   description: The shards from 1 on. A new shard must be empty. Unlisted ones are drained and removed
+                prefixes:
+                  type: array
+                  items:
+                    type: string
+                    maxLength: 256
+                  maxItems: 64
+                  description: "Hints: the balancer keeps each directory directly below them on one shard if it can.
+                    Each is empty or ends in `/`"
                 balance:
                   type: boolean
                   description: Enables the balancer (default). If false, ranges move only on request or for a drain
@@ -4937,9 +4875,7 @@ paths:
                   - version
                   - confirmed
                   - retainMs
-                  - dryRun
                   - prefixes
-                  - pendingPrefixes
                   - balance
                   - settled
                   - shards
@@ -4960,45 +4896,11 @@ paths:
                     type: integer
                     minimum: 0
                     description: How long a drained shard still serves its history
-                  dryRun:
-                    type: array
-                    items:
-                      type: object
-                      required:
-                        - subject
-                        - issuer
-                        - requests
-                        - partitions
-                        - lastSeen
-                      properties:
-                        subject:
-                          type: string
-                        issuer:
-                          type: string
-                        requests:
-                          type: integer
-                          minimum: 0
-                        partitions:
-                          type: string
-                          description: A description of two partitions that the client's latest request spanned
-                        lastSeen:
-                          type: string
-                          description: When the client last sent such a request (RFC 3339)
-                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
-                      Each node reports those that it has served since its start, at most the latest
-                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
-                    description: The declared prefixes in force
-                  pendingPrefixes:
-                    anyOf:
-                      - type: array
-                        items:
-                          type: string
-                      - type: "null"
-                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
+                    description: The hints for the balancer
                   balance:
                     type: boolean
                     description: Whether the balancer is on
@@ -5228,11 +5130,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -5313,11 +5213,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -5349,29 +5247,21 @@ paths:
                       type: object
                       required:
                         - shard
-                        - kind
-                        - partition
+                        - key
                       properties:
                         shard:
                           type: integer
                           minimum: 0
-                        kind:
-                          enum:
-                            - hot
-                            - large
-                        partition:
-                          anyOf:
-                            - type: object
-                              properties:
-                                key:
-                                  type: string
-                                  description: The key, when it is UTF-8
-                                keyBase64:
-                                  type: string
-                                  description: The key in base64, when it is not UTF-8
-                            - type: "null"
-                          description: Null for the default partition
-                    description: Partitions that keep a shard out of balance
+                        key:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                    description: Keys so busy that they overload a shard
         default:
           description: A problem document (RFC 9457)
           content:
@@ -5381,7 +5271,7 @@ paths:
   /v1/shards/locate:
     get:
       operationId: getV1ShardsLocate
-      summary: Get the partition and the shard of a key
+      summary: Get the shard that owns a key
       description: Requires the verb `admin`.
       parameters:
         - schema:
@@ -5414,21 +5304,8 @@ paths:
                 description: OK
                 type: object
                 required:
-                  - partition
                   - shard
                 properties:
-                  partition:
-                    anyOf:
-                      - type: object
-                        properties:
-                          key:
-                            type: string
-                            description: The key, when it is UTF-8
-                          keyBase64:
-                            type: string
-                            description: The key in base64, when it is not UTF-8
-                      - type: "null"
-                    description: The directory or key that names the key's partition. Null outside all declared prefixes
                   shard:
                     type: integer
                     minimum: 0
@@ -5525,9 +5402,7 @@ paths:
                   - version
                   - confirmed
                   - retainMs
-                  - dryRun
                   - prefixes
-                  - pendingPrefixes
                   - balance
                   - settled
                   - shards
@@ -5548,45 +5423,11 @@ paths:
                     type: integer
                     minimum: 0
                     description: How long a drained shard still serves its history
-                  dryRun:
-                    type: array
-                    items:
-                      type: object
-                      required:
-                        - subject
-                        - issuer
-                        - requests
-                        - partitions
-                        - lastSeen
-                      properties:
-                        subject:
-                          type: string
-                        issuer:
-                          type: string
-                        requests:
-                          type: integer
-                          minimum: 0
-                        partitions:
-                          type: string
-                          description: A description of two partitions that the client's latest request spanned
-                        lastSeen:
-                          type: string
-                          description: When the client last sent such a request (RFC 3339)
-                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
-                      Each node reports those that it has served since its start, at most the latest
-                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
-                    description: The declared prefixes in force
-                  pendingPrefixes:
-                    anyOf:
-                      - type: array
-                        items:
-                          type: string
-                      - type: "null"
-                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
+                    description: The hints for the balancer
                   balance:
                     type: boolean
                     description: Whether the balancer is on
@@ -5816,11 +5657,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -5901,11 +5740,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -5937,29 +5774,21 @@ paths:
                       type: object
                       required:
                         - shard
-                        - kind
-                        - partition
+                        - key
                       properties:
                         shard:
                           type: integer
                           minimum: 0
-                        kind:
-                          enum:
-                            - hot
-                            - large
-                        partition:
-                          anyOf:
-                            - type: object
-                              properties:
-                                key:
-                                  type: string
-                                  description: The key, when it is UTF-8
-                                keyBase64:
-                                  type: string
-                                  description: The key in base64, when it is not UTF-8
-                            - type: "null"
-                          description: Null for the default partition
-                    description: Partitions that keep a shard out of balance
+                        key:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                    description: Keys so busy that they overload a shard
         default:
           description: A problem document (RFC 9457)
           content:
@@ -5984,7 +5813,7 @@ paths:
                 prefix:
                   type: string
                   maxLength: 512
-                  description: The prefix of the keys to move. It must not split a partition
+                  description: The prefix of the keys to move
                 shard:
                   type: integer
                   minimum: 0
@@ -6025,9 +5854,7 @@ paths:
                   - version
                   - confirmed
                   - retainMs
-                  - dryRun
                   - prefixes
-                  - pendingPrefixes
                   - balance
                   - settled
                   - shards
@@ -6048,45 +5875,11 @@ paths:
                     type: integer
                     minimum: 0
                     description: How long a drained shard still serves its history
-                  dryRun:
-                    type: array
-                    items:
-                      type: object
-                      required:
-                        - subject
-                        - issuer
-                        - requests
-                        - partitions
-                        - lastSeen
-                      properties:
-                        subject:
-                          type: string
-                        issuer:
-                          type: string
-                        requests:
-                          type: integer
-                          minimum: 0
-                        partitions:
-                          type: string
-                          description: A description of two partitions that the client's latest request spanned
-                        lastSeen:
-                          type: string
-                          description: When the client last sent such a request (RFC 3339)
-                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
-                      Each node reports those that it has served since its start, at most the latest
-                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
-                    description: The declared prefixes in force
-                  pendingPrefixes:
-                    anyOf:
-                      - type: array
-                        items:
-                          type: string
-                      - type: "null"
-                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
+                    description: The hints for the balancer
                   balance:
                     type: boolean
                     description: Whether the balancer is on
@@ -6316,11 +6109,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -6401,11 +6192,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -6437,29 +6226,21 @@ paths:
                       type: object
                       required:
                         - shard
-                        - kind
-                        - partition
+                        - key
                       properties:
                         shard:
                           type: integer
                           minimum: 0
-                        kind:
-                          enum:
-                            - hot
-                            - large
-                        partition:
-                          anyOf:
-                            - type: object
-                              properties:
-                                key:
-                                  type: string
-                                  description: The key, when it is UTF-8
-                                keyBase64:
-                                  type: string
-                                  description: The key in base64, when it is not UTF-8
-                            - type: "null"
-                          description: Null for the default partition
-                    description: Partitions that keep a shard out of balance
+                        key:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                    description: Keys so busy that they overload a shard
         default:
           description: A problem document (RFC 9457)
           content:
@@ -6505,9 +6286,7 @@ paths:
                   - version
                   - confirmed
                   - retainMs
-                  - dryRun
                   - prefixes
-                  - pendingPrefixes
                   - balance
                   - settled
                   - shards
@@ -6528,45 +6307,11 @@ paths:
                     type: integer
                     minimum: 0
                     description: How long a drained shard still serves its history
-                  dryRun:
-                    type: array
-                    items:
-                      type: object
-                      required:
-                        - subject
-                        - issuer
-                        - requests
-                        - partitions
-                        - lastSeen
-                      properties:
-                        subject:
-                          type: string
-                        issuer:
-                          type: string
-                        requests:
-                          type: integer
-                          minimum: 0
-                        partitions:
-                          type: string
-                          description: A description of two partitions that the client's latest request spanned
-                        lastSeen:
-                          type: string
-                          description: When the client last sent such a request (RFC 3339)
-                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
-                      Each node reports those that it has served since its start, at most the latest
-                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
-                    description: The declared prefixes in force
-                  pendingPrefixes:
-                    anyOf:
-                      - type: array
-                        items:
-                          type: string
-                      - type: "null"
-                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
+                    description: The hints for the balancer
                   balance:
                     type: boolean
                     description: Whether the balancer is on
@@ -6796,11 +6541,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -6881,11 +6624,9 @@ paths:
                               - manual
                               - fill
                               - drain
-                              - gather
                               - bytes
                               - requests
-                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
-                              balancing"
+                            description: "Why the range moves. `bytes`, `requests`: balancing"
                           phase:
                             enum:
                               - copying
@@ -6917,29 +6658,21 @@ paths:
                       type: object
                       required:
                         - shard
-                        - kind
-                        - partition
+                        - key
                       properties:
                         shard:
                           type: integer
                           minimum: 0
-                        kind:
-                          enum:
-                            - hot
-                            - large
-                        partition:
-                          anyOf:
-                            - type: object
-                              properties:
-                                key:
-                                  type: string
-                                  description: The key, when it is UTF-8
-                                keyBase64:
-                                  type: string
-                                  description: The key in base64, when it is not UTF-8
-                            - type: "null"
-                          description: Null for the default partition
-                    description: Partitions that keep a shard out of balance
+                        key:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                    description: Keys so busy that they overload a shard
         default:
           description: A problem document (RFC 9457)
           content:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 0fbdeca6a7504101e5c9b92921f5c36f
+# chart 2d4512ebb8259cc7f2213cdbe799ba9d
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
