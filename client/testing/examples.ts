@@ -184,7 +184,7 @@ async () => {
 console.log((await client.admin.locate("users/anna/name")).shard);
 },
 async () => {
-await client.admin.configureShards({ prefixes: ["users/"], shards: [] });
+await client.admin.configureShards({ prefixes: ["users/"] });
 },
 async () => {
 await client.admin.recoverShards(JSON.parse(process.env["SHARDS"] ?? ""));
