@@ -136,30 +136,20 @@ spec:
                   type: object
                   description: Spreads the keys over several Raft groups behind the same Service. Adding this field
                     rolls the pods. Removing it moves all data to shard 0 first.
-                  x-kubernetes-validations:
-                    - rule: size(self.prefixes) > 0
-                      message: prefixes needs an entry, such as users/, or "" for all top-level directories
                   properties:
                     shards:
                       type: integer
-                      description: "Number of shards, each with `replicas` nodes. A change moves the data. 1 is a dry run:
-                        `status.sharding.dryRun` lists the clients that more shards would reject."
+                      description: Number of shards, each with `replicas` nodes. A change moves the data.
                       minimum: 1
                       maximum: 16
                       default: 1
                       format: int32
                     prefixes:
                       type: array
-                      description: Each directory or key directly below one of these is a partition. A transaction must
-                        stay within one partition. All other keys stay on shard 0.
+                      description: "Hints: the balancer keeps each directory directly below them on one shard if it can.
+                        If omitted, the store keeps its current hints, which `kv shards` can set."
                       maxItems: 32
-                      default: []
                       x-kubernetes-list-type: set
-                      x-kubernetes-validations:
-                        - rule: self.all(p, size(p) == 0 || !self.exists(q, p != q && p.startsWith(q)) || p.substring(0,
-                            p.substring(0, size(p) - 1).lastIndexOf('/') + 1) in self)
-                          message: "a prefix within another would cut a partition: also name each directory in between, such
-                            as a/b/ for a/ and a/b/c/"
                       items:
                         type: string
                         description: A prefix, such as `users/`.
@@ -2324,7 +2314,7 @@ spec:
                               - Removing
                           available:
                             type: boolean
-                            description: Whether it serves its keys.
+                            description: Whether it's up. To serve keys, it also needs shard 0.
                           ranges:
                             type: integer
                             description: Key ranges that it owns.
@@ -2376,51 +2366,6 @@ spec:
                         - phase
                         - percent
                         - summary
-                    dryRun:
-                      type: object
-                      description: Set while the nodes check requests, with prefixes and one shard.
-                      properties:
-                        prefixes:
-                          type: array
-                          description: The prefixes under test.
-                          maxItems: 64
-                          x-kubernetes-list-type: atomic
-                          items:
-                            type: string
-                            description: A prefix.
-                            maxLength: 256
-                        clients:
-                          type: array
-                          description: Clients whose requests would have failed, within the last seven days.
-                          maxItems: 32
-                          x-kubernetes-list-type: atomic
-                          items:
-                            type: object
-                            properties:
-                              subject:
-                                type: string
-                                description: "`sub` of its token."
-                                maxLength: 253
-                              issuer:
-                                type: string
-                                description: "`iss` of its token."
-                                maxLength: 253
-                              partitions:
-                                type: string
-                                description: Two partitions that its latest such request touched.
-                                maxLength: 512
-                              lastSeen:
-                                type: string
-                                description: Time of that request, to the minute.
-                                maxLength: 253
-                            required:
-                              - subject
-                              - issuer
-                              - partitions
-                              - lastSeen
-                      required:
-                        - prefixes
-                        - clients
                     unrestored:
                       type: array
                       description: Shards that are still to be restored, if the backup has them.
