@@ -2,7 +2,9 @@
  * Measures the gains and costs of sharding. More processes can't be faster on the same cores, so
  * each node gets the same CPU quota, which stands in for a machine of its own.
  */
+import assert from "node:assert/strict";
 import { join } from "node:path";
+import type { KVStoreClient } from "@kvcluster/client";
 import { environmentWith } from "../../../tests/integration/harness/memory-limit.test-kit.ts";
 import type { TestNode } from "../../../tests/integration/harness/node.test-kit.ts";
 import { ShardedStore } from "../../../tests/integration/harness/sharded-store.test-kit.ts";
@@ -27,6 +29,7 @@ const IN_FLIGHT_PER_NODE = 128;
 const data = { valueBytes: 256, keys: 1000 * BLOCKS };
 const program = join(import.meta.dirname, "../../../node/dist/main.js");
 const MOVES_PER_ROUND = 34;
+const LONE_WRITES_PER_ROUND = 150;
 
 const LAYOUTS = [
   { title: "Unsharded", shards: 1, nodes: 3 },
@@ -62,7 +65,7 @@ class Subject {
     const { store } = this;
     const count = store.shards.length;
     await store.form();
-    if (count > 1) await store.configure(count, { prefixes: [PREFIX] });
+    if (count > 1) await store.configure(count);
     for (let block = BLOCKS / count; block < BLOCKS; block += 1) {
       await store.move(`${PREFIX}00${block}`, Math.floor((block * count) / BLOCKS));
     }
@@ -115,6 +118,36 @@ class Subject {
       `${rate(local)} µs of CPU through a node of its own shard, ` +
       `and ${rate(remote)} µs through another`;
     return `A get costs ${both}: ${(remote / local).toFixed(2)} ×.`;
+  }
+
+  /** Compares the latency of single writes to shards 1 and 2 with that of an unsharded store. */
+  async compareLoneWrites(baseline: Subject): Promise<string> {
+    const [one, other] = [`${PREFIX}003000`, `${PREFIX}005000`];
+    const value = "v".repeat(data.valueBytes);
+    const puts = [one, other].map((key) => ({ type: "put", key, value }) as const);
+    const timed = async (write: () => Promise<unknown>): Promise<number> => {
+      const startedMs = performance.now();
+      await write();
+      return performance.now() - startedMs;
+    };
+    const ratioOf = async (write: (client: KVStoreClient) => Promise<unknown>): Promise<string> => {
+      const [own, base]: [number[], number[]] = [[], []];
+      // Go through every node in turn, as a client behind a Service does.
+      for (let count = 0; count < LONE_WRITES_PER_ROUND * this.#context.sizes.rounds; count += 1) {
+        own.push(await timed(() => write(this.#clientAt(count))));
+        base.push(await timed(() => write(baseline.#clientAt(count))));
+      }
+      const ratio = (median(own) / median(base)).toFixed(2);
+      return `${milliseconds(median(own))} ms (${milliseconds(median(base))}): ${ratio} ×`;
+    };
+    const put = await ratioOf((client) => client.put(one, value));
+    const txn = await ratioOf((client) => client.txn({ if: [{ key: one, exists: true }], do: puts }));
+    return `A lone put takes ${put}. A transaction over two shards takes ${txn}.`;
+  }
+
+  #clientAt(count: number): KVStoreClient {
+    const { nodes } = this.store;
+    return this.store.shard(0).at(nodes[count % nodes.length] ?? assert.fail("no nodes"));
   }
 
   /** Measures the slowest write during each range move, an upper bound for the move's pause. */
@@ -177,7 +210,10 @@ async function run(context: BenchContext): Promise<PartReport> {
       both("perSecond"),
       both("cpuMicros"),
     ]);
-    if (layout.shards === 3) notes.push(await subject.compareGets(), await subject.measurePauses());
+    if (layout.shards === 3) {
+      notes.push(await subject.compareLoneWrites(baseline));
+      notes.push(await subject.compareGets(), await subject.measurePauses());
+    }
     context.say(
       `  ${[rows.at(-1)?.join(" | "), ...(layout.shards === 3 ? notes : [])].join("\n  ")}`,
     );

@@ -17,7 +17,7 @@ import type { Operation } from "../linearizability/operation.test-kit.ts";
 import { PlainClient } from "../linearizability/plain-client.test-kit.ts";
 import { settings } from "../linearizability/site.test-kit.ts";
 import { faultsBetweenShards, faultsWithinShard } from "./faults.test-kit.ts";
-import { PARTITIONS, Round, type RoundClients } from "./round.test-kit.ts";
+import { PREFIXES, Round, type RoundClients } from "./round.test-kit.ts";
 
 /** The minimum counts for each round. A round below any of them has tested too little. */
 const ROUND_MIN = { faults: 4, moves: 3, operations: 200, lists: 3, events: 90, locks: 1 };
@@ -101,7 +101,7 @@ async function playFaults(round: Round, moves: ConstantMoves): Promise<number> {
 
 async function playRounds(clients: RoundClients): Promise<void> {
   const { product } = clients;
-  const moving = [...PARTITIONS, `${LOCK}/`, BULK];
+  const moving = [...PREFIXES, `${LOCK}/`, BULK];
   await using moves = new ConstantMoves(store, moving, random.fork("moves"));
   const unresolved = new Map<string, readonly Operation[]>();
   const totals: Record<string, number> = {};

@@ -1,6 +1,6 @@
 /**
- * One round of clients on a sharded store, and its check. Each partition has its own workload and
- * must be linearizable. A list over all partitions counts as a read in each of their histories, and
+ * One round of clients on a sharded store, and its check. Each key prefix has its own workload and
+ * must be linearizable. A list over all prefixes counts as a read in each of their histories, and
  * a watch over all must report exactly the changes between the round's first and last list.
  */
 import assert from "node:assert/strict";
@@ -16,9 +16,9 @@ import { TransactionClient } from "../linearizability/transaction-client.test-ki
 import { Watcher } from "../linearizability/watcher.test-kit.ts";
 import { PREFIX, readState, Workload } from "../linearizability/workload.test-kit.ts";
 
-/** The size of each partition's values. Large ones are stored apart from their records. */
+/** The size of each prefix's values. Large ones are stored apart from their records. */
 const VALUE_BYTES = { [`${PREFIX}a/`]: 256, [`${PREFIX}b/`]: 256, [`${PREFIX}c/`]: 6_000 };
-export const PARTITIONS: readonly string[] = Object.keys(VALUE_BYTES);
+export const PREFIXES: readonly string[] = Object.keys(VALUE_BYTES);
 /** The clients' pauses, which limit a round's memory and leave CPU time for nine nodes. */
 const PAUSE_MS = { workload: 80, list: 400 } as const;
 const LIST = { type: "list", prefix: PREFIX, at: null } as const;
@@ -83,7 +83,7 @@ export class Round implements AsyncDisposable {
 
   /**
    * Checks the round. Call it after the faults have ended.
-   * @param unresolved by partition, the writes that may still take effect. Updated in place.
+   * @param unresolved by prefix, the writes that may still take effect. Updated in place.
    */
   async check(unresolved: Map<string, readonly Operation[]>): Promise<Counts> {
     await Promise.all(this.#workloads.map((workload) => workload.progresses(10)));
@@ -94,7 +94,7 @@ export class Round implements AsyncDisposable {
     const { product } = this.#clients;
     this.#lists.push((await readState(new ProductClient(product), PREFIX)).operation);
     const histories = await Promise.all(
-      this.#workloads.map((workload) => this.#checkPartition(workload, unresolved)),
+      this.#workloads.map((workload) => this.#checkPrefix(workload, unresolved)),
     );
     const account = histories
       .flatMap(({ revisions }) => revisions.filter(({ changes }) => changes.length > 0))
@@ -114,7 +114,7 @@ export class Round implements AsyncDisposable {
     await Promise.all([this.#contest, ...this.#watchers].map((one) => one.stop()));
   }
 
-  async #checkPartition(workload: Workload, unresolved: Map<string, readonly Operation[]>) {
+  async #checkPrefix(workload: Workload, unresolved: Map<string, readonly Operation[]>) {
     const { plain, product } = this.#clients;
     const { prefix } = workload.options;
     const lists = this.#lists.map((list) => partOf(list, prefix));

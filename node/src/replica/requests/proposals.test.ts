@@ -35,10 +35,11 @@ test("a proposal is sent once, and matched to its result by sequence number", as
   assert.equal(table.settled, 1);
 });
 
-test("proposals above the count or byte limit are rejected", async () => {
+test("proposals above the count or byte limit are rejected, unless they're exempt", async () => {
   const counted = new ProposalTable({ ...limits, proposalsMax: 1 }, 0);
   counted.add(1000, encode).catch(assert.fail);
   assert.equal(await endOf(counted.add(1000, encode)), "OVERLOADED");
+  assert.equal(await endOf(counted.add(1000, encode, true)), "pending");
   const weighed = new ProposalTable({ ...limits, proposalBytesMax: 5 }, 0);
   weighed.add(1000, () => new Uint8Array(5)).catch(assert.fail);
   assert.equal(await endOf(weighed.add(1000, encode)), "OVERLOADED");

@@ -65,11 +65,16 @@ export class ProposalTable {
 
   /**
    * Queues a command. @param encode encodes the command with the given sequence number
+   * @param isExempt ignores the limits. The caller must bound such commands itself.
    * @throws ReplicaError OVERLOADED at the limit of count or bytes.
    */
-  add(deadlineAtMs: number, encode: (sequence: number) => Uint8Array): Promise<CommandResult> {
+  add(
+    deadlineAtMs: number,
+    encode: (sequence: number) => Uint8Array,
+    isExempt = false,
+  ): Promise<CommandResult> {
     const { proposalsMax, proposalBytesMax } = this.#limits;
-    if (this.#pending.size >= proposalsMax || this.#bytes >= proposalBytesMax) {
+    if (!isExempt && (this.#pending.size >= proposalsMax || this.#bytes >= proposalBytesMax)) {
       this.#failed += 1;
       const detail = `${this.#pending.size} proposals of ${this.#bytes} bytes wait on this node`;
       return Promise.reject(
