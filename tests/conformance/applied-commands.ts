@@ -93,36 +93,45 @@ function leaseEndedBy(command: Command): bigint | null {
   return step.type === "revokeLease" || step.type === "endGuest" ? step.lease : null;
 }
 
+function unwrap(command: Command): Command {
+  const isWrapper = command.type === "stamped" || command.type === "idempotent";
+  return isWrapper ? unwrap(command.command) : command;
+}
+
+/** A change of one key. Those of one revision may be on several shards. */
+interface Change {
+  readonly key: Uint8Array;
+  readonly record: KvRecord | undefined;
+  readonly revision: number;
+  readonly sub: number;
+  /** The lease whose end has deleted the key, or null. */
+  readonly endedLease: bigint | null;
+}
+
 /** The reference model has no shards, so this replays a shard's log on the real state machine. */
-function* replayShard(node: TestNode): Generator<{ revision: number; request: object }> {
-  const cipher = new ValueCipher(loadKeyRing(node.keyRing).ring);
+function replayShard(node: TestNode): { grants: readonly bigint[]; changes: readonly Change[] } {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
+  const grants: bigint[] = [];
+  const changes: Change[] = [];
   for (const entry of readLog(node)) {
     const before = state.summary.revision;
     state.apply([entry], 0);
     if (entry.type !== "command") continue;
-    const outer = decodeCommand(entry.data).command;
-    const command = outer.type === "idempotent" ? outer.command : outer;
-    if (command.type === "grantLease") {
-      // A lease grant has no revision, so use 0, which sorts it before the writes that use it.
-      const request = { Type: "leaseGrant", LeaseGrant: { LeaseID: Number(command.lease) } };
-      yield { revision: 0, request };
-    }
+    const command = unwrap(decodeCommand(entry.data).command);
+    if (command.type === "grantLease") grants.push(command.lease);
     const { revision } = state.summary;
     if (revision === before) continue;
     const reader = readerOf(engine);
     const result = reader.events({ revision, sub: 0 }, 2 ** 20);
     assert.ok(result.type === "events");
-    const changes = result.events.map(({ key }) => {
+    for (const { key, sub } of result.events) {
       const read = reader.getAt(key, revision);
-      return { key, record: read.type === "found" ? read.record : undefined };
-    });
-    if (changes.length === 0) continue;
-    const lease = leaseEndedBy(command);
-    const revocation = { Type: "leaseRevoke", LeaseRevoke: { LeaseID: Number(lease) } };
-    yield { revision, request: lease === null ? toTransaction(changes, cipher) : revocation };
+      const record = read.type === "found" ? read.record : undefined;
+      changes.push({ key, record, revision, sub, endedLease: leaseEndedBy(command) });
+    }
   }
+  return { grants, changes };
 }
 
 /** Merges the logs of one node of each shard. `revisions` are those that changed a key. */
@@ -130,8 +139,19 @@ export function readShardedCommands(nodes: readonly TestNode[]): {
   readonly applied: readonly object[];
   readonly revisions: readonly number[];
 } {
-  const all = nodes.flatMap((node) => [...replayShard(node)]);
-  all.sort((one, other) => one.revision - other.revision);
-  const revisions = all.map(({ revision }) => revision).filter((revision) => revision > 0);
-  return { applied: all.map(({ request }) => request), revisions };
+  const cipher = new ValueCipher(loadKeyRing(nodes[0]?.keyRing ?? assert.fail()).ring);
+  const shards = nodes.map(replayShard);
+  // A lease grant has no revision, so put it before all writes that may use it.
+  const grants = shards
+    .flatMap((shard) => shard.grants)
+    .map((lease) => ({ Type: "leaseGrant", LeaseGrant: { LeaseID: Number(lease) } }));
+  const changes = shards.flatMap((shard) => shard.changes);
+  changes.sort((one, other) => one.revision - other.revision || one.sub - other.sub);
+  const byRevision = Map.groupBy(changes, ({ revision }) => revision);
+  const writes = Array.from(byRevision.values(), (group) => {
+    const lease = group[0]?.endedLease ?? null;
+    if (lease === null) return toTransaction(group, cipher);
+    return { Type: "leaseRevoke", LeaseRevoke: { LeaseID: Number(lease) } };
+  });
+  return { applied: [...grants, ...writes], revisions: [...byRevision.keys()] };
 }

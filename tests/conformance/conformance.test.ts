@@ -6,5 +6,5 @@ import { test } from "node:test";
 import { writesReports } from "../budget.test-kit.ts";
 import { runScript } from "../program.test-kit.ts";
 
-test("the tests of Kubernetes, etcd and h2spec pass against three nodes", () =>
+test("the tests of Kubernetes, etcd and h2spec pass with and without shards", () =>
   runScript("tests/conformance/main.ts", ...(writesReports ? ["--write"] : [])));

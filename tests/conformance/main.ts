@@ -1,10 +1,12 @@
 /**
- * Runs third-party tests for etcd against three nodes. With --write, their results go to
- * docs/reports/conformance.md. It needs etcd, etcdctl, and Go, which fetches and builds them once.
+ * Runs third-party tests for etcd against three nodes, and against three moving shards. With
+ * --write, their results go to docs/reports/conformance.md. It needs etcd, etcdctl, and Go, which
+ * fetches and builds them once.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { ciliumSuite, runCiliumTests } from "./cilium.ts";
 import { compareEtcdctl } from "./etcdctl.ts";
 import type { Result } from "./go-tests.ts";
 import { h2specSuite, runH2spec } from "./h2spec.ts";
@@ -35,24 +37,56 @@ watch cache, and this package doesn't run it against etcd either.`,
     run: runStorageTests,
   },
   {
+    name: "storage-sharded",
+    title: "The API server's store, on moving shards",
+    about: "The same tests on three shards that are cut at random keys and keep moving.",
+    run: (only) => runStorageTests(only, true),
+  },
+  {
     name: "robustness",
     title: "While nodes fail",
     about:
       `\`${robustnessSuite}\`: clients write, read, watch and compact as etcd's users do\n` +
       "and as Kubernetes does. Meanwhile the leader is killed, paused or cut off, or all nodes " +
       "are killed.\nThen etcd's checkers compare what the clients have seen with a node's log." +
-      "\n`TestMovingPartition` runs on two shards, " +
+      "\n`TestMovingShards` runs on three shards that keep moving, " +
       "[with some changes](../correctness.md#shards-of-real-processes).",
     run: runRobustnessTests,
   },
   {
     name: "recipes",
-    title: "Sessions, mutexes, elections and STM",
-    about: `\`${recipesSuite}\`: the tests and examples of \`concurrency\`.
+    title: "Sessions, mutexes, elections, STM, leasing and ordering",
+    about: `\`${recipesSuite}\`: the tests and examples of \`concurrency\`,
+\`leasing\` and \`ordering\`.
+
+Changed: \`TestLeasingTxnOwnerIf\` uses the revision that its put returns, instead of assuming 2.
 
 Not run: \`TestElectionWithAuthEnabled\`. It creates users and roles,
 which KVCluster doesn't have.`,
     run: runRecipeTests,
+  },
+  {
+    name: "recipes-sharded",
+    title: "The same recipes, on moving shards",
+    about: `Where a test stops or isolates a member, that happens to one node of each shard.
+
+Changed: \`TestLeasingPutInvalidateNew\` and \`TestLeasingPutInvalidateExisting\` ignore the header's
+revision when they compare a cached response with a new one. A move raises it without a write.`,
+    run: (only) => runRecipeTests(only, true),
+  },
+  {
+    name: "cilium",
+    title: "How Cilium uses its store",
+    about: `\`${ciliumSuite}\`.
+
+Not run: \`TestUserManagement\`. It creates users and roles.`,
+    run: runCiliumTests,
+  },
+  {
+    name: "cilium-sharded",
+    title: "Cilium's store, on moving shards",
+    about: "The same tests on three shards that are cut at random keys and keep moving.",
+    run: (only) => runCiliumTests(only, true),
   },
   {
     name: "etcdctl",
@@ -119,7 +153,8 @@ for (const suite of suites) {
 const INTRODUCTION = `# Conformance
 
 Made by \`make test-long SUITE=conformance WRITE=1\`; do not edit.
-These tests were written for etcd. They run against three nodes, over [etcd's API](../etcd.md).
+These tests were written for etcd. They run over [etcd's API](../etcd.md), against three nodes
+unless a chapter says otherwise.
 `;
 const report = [INTRODUCTION, ...chapters].filter(Boolean).join("\n");
 if (values.write && values.only === "") writeFileSync(reportFile, report);

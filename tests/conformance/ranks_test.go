@@ -60,10 +60,6 @@ func (r ranks) renumberRequest(request model.EtcdRequest) {
 }
 
 func (r ranks) renumberResponse(response model.MaybeEtcdResponse) model.MaybeEtcdResponse {
-	// For a lease grant or revoke, check only that it took effect, and ignore its revision.
-	if response.LeaseGrant != nil || response.LeaseRevoke != nil {
-		return model.MaybeEtcdResponse{Persisted: true}
-	}
 	response.Revision = r.ofState(response.Revision)
 	if response.Range != nil {
 		r.renumberKeys(response.Range.KVs)

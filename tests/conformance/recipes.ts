@@ -1,4 +1,4 @@
-/** etcd's own tests of `client/v3/concurrency`: sessions, mutexes, elections and STM. */
+/** etcd's own tests of its Go client: sessions, mutexes, elections, STM, leasing and ordering. */
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { buildOnce, cache, fetchModule, go, type Result } from "./go-tests.ts";
@@ -9,13 +9,25 @@ const VERSION = "v3.7.4";
 const tests = [
   "integration/clientv3/concurrency/*_test.go",
   "integration/clientv3/experimental/recipes/v3_lock_test.go",
+  "integration/clientv3/lease/leasing_test.go",
+  "integration/clientv3/ordering_{kv,util}_test.go",
   "integration/v3_{election,stm}_test.go",
 ];
 
 export const recipesSuite: string = `${MODULE}/integration ${VERSION}`;
 
 const main = `package recipes_test
-import "${MODULE}/framework/integration"
+import (
+  "os"
+  "github.com/google/go-cmp/cmp"
+  pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+  "${MODULE}/framework/integration"
+  "google.golang.org/protobuf/testing/protocmp"
+)
+func gaps() cmp.Option {
+  if os.Getenv("HAS_GAPS") != "true" { return cmp.Options{} }
+  return protocmp.IgnoreFields(&pb.ResponseHeader{}, "revision")
+}
 var shared = integration.Shared
 func forUnitTestsRunInMockedContext(_, example func()) { example() }
 `;
@@ -28,6 +40,16 @@ function adapt(source: string): string {
       .replaceAll("exampleEndpoints()", "shared().Endpoints, Token: shared().Token")
       // Replace the test of etcd's users and roles with a stub that keeps "sync" imported.
       .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex")
+      // The one test that isolates a member needs the same real members as those with a bridge.
+      .replace(/(func TestEndpointSwitchResolvesViolation\(.*?Size: 3)/s, "$1, UseBridge: true")
+      // Two tests compare a cached header with a new one, but a move takes revisions too.
+      .replaceAll("(cResp), protocmp.Transform()", "$&, gaps()")
+      // One test takes it for granted that the first put gets revision 2. Ask the put instead.
+      .replace(/^func TestLeasingTxnOwnerIf\(.*?^}/ms, (test) =>
+        test
+          .replace("_, err = clus.Client(0).Put(", "put, err := clus.Client(0).Put(")
+          .replaceAll(/(Revision\("k"\), ".", )2/g, "$1put.Header.Revision"),
+      )
   );
 }
 
@@ -49,7 +71,9 @@ function build(): string {
   });
 }
 
-/** Runs etcd's concurrency tests. @param only a regular expression for test names */
-export function runRecipeTests(only: string): Promise<readonly Result[]> {
-  return runOnNewStores(build(), { cwd: cache, only });
+/** Runs the tests of etcd's recipes. @param only a regular expression for test names */
+export function runRecipeTests(only: string, isSharded = false): Promise<readonly Result[]> {
+  // These cuts separate `leasing`'s own keys from the data, and the accounts of the STM tests.
+  const cuts = isSharded ? ["pfx/", "foo", "foo-1", "accts/1"] : null;
+  return runOnNewStores(build(), { cwd: cache, only, cuts });
 }

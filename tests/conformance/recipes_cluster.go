@@ -1,25 +1,72 @@
 // Package integration replaces the package that starts etcd for etcd's tests of its client recipes.
-// The tests get a store of three nodes, whatever size they request.
+// Tests that harm members get as many as they request. The others get three endpoints.
 package integration
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"sync"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 )
 
-type ClusterConfig struct{ Size int }
+type ClusterConfig struct {
+	Size int
+	// UseBridge is set by the tests that stop members or drop their connections.
+	UseBridge bool
+}
 
 type Cluster struct {
 	Endpoints []string
 	Token     string
+	Members   []*Member
 	clients   []*clientv3.Client
 }
+
+// Member is a node, or one node of each shard.
+type Member struct {
+	GRPCURL     string
+	cluster     *Cluster
+	number      int
+	connections sync.Map
+}
+
+func (m *Member) inflict(fault string) {
+	m.cluster.post(fmt.Sprintf("/%s/%d", fault, m.number))
+}
+
+func (m *Member) Stop(testing.TB)                         { m.inflict("stop") }
+func (m *Member) Restart(testing.TB) error                { m.inflict("restart"); return nil }
+func (m *Member) WaitStarted(testing.TB)                  {}
+func (m *Member) InjectPartition(testing.TB, ...*Member)  { m.inflict("isolate") }
+func (m *Member) RecoverPartition(testing.TB, ...*Member) { m.inflict("heal") }
+func (m *Member) Bridge() *Member                         { return m }
+
+func (m *Member) DropConnections() {
+	for connection := range m.connections.Range {
+		m.connections.Delete(connection)
+		connection.(net.Conn).Close()
+	}
+}
+
+func (m *Member) dial(ctx context.Context, address string) (net.Conn, error) {
+	connection, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err == nil {
+		m.connections.Store(connection, nil)
+	}
+	return connection, err
+}
+
+// tokens has each endpoint's token, for the clients that tests create themselves.
+var tokens sync.Map
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -31,27 +78,43 @@ func must[T any](value T, err error) T {
 // Shared is the store of the tests and examples that don't ask for their own.
 var Shared = sync.OnceValue(func() *Cluster { return NewCluster(nil, nil) })
 
-func NewCluster(testing.TB, *ClusterConfig) *Cluster {
-	resp := must(http.Get(os.Getenv("NEW_STORES")))
+func NewCluster(_ testing.TB, config *ClusterConfig) *Cluster {
+	members := 0
+	if config != nil && config.UseBridge {
+		members = config.Size
+	}
+	resp := must(http.Get(fmt.Sprint(os.Getenv("NEW_STORES"), members)))
 	defer resp.Body.Close()
 	c := &Cluster{}
 	must(c, json.NewDecoder(resp.Body).Decode(c))
-	for node := range c.Endpoints {
+	for node, endpoint := range c.Endpoints {
+		tokens.Store(endpoint, c.Token)
+		c.Members = append(c.Members, &Member{GRPCURL: endpoint, cluster: c, number: node})
 		c.clients = append(c.clients, c.connect(node))
 	}
 	return c
 }
 
 func (c *Cluster) connect(node int) *clientv3.Client {
-	return must(clientv3.New(clientv3.Config{Endpoints: c.Endpoints[node : node+1], Token: c.Token}))
+	return must(NewClient(nil, clientv3.Config{
+		Endpoints:   c.Endpoints[node : node+1],
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(c.Members[node].dial)},
+	}))
 }
+
+func (c *Cluster) post(path string) {
+	must(http.Post(os.Getenv("NEW_STORES")+c.Endpoints[0]+path, "", nil)).Body.Close()
+}
+
+func (c *Cluster) WaitLeader(testing.TB) { c.Members[0].inflict("elect") }
+func (c *Cluster) TakeClient(int)        {}
 
 func (c *Cluster) Client(node int) *clientv3.Client { return c.clients[node] }
 func (c *Cluster) RandClient() *clientv3.Client     { return c.clients[rand.N(len(c.clients))] }
 
 func (c *Cluster) Terminate(t testing.TB) {
 	CloseClients(t, c.clients)
-	must(http.Post(os.Getenv("NEW_STORES")+c.Endpoints[0], "", nil)).Body.Close()
+	c.post("")
 }
 
 func (c *Cluster) makeClients(nodes int, made *[]*clientv3.Client) func() *clientv3.Client {
@@ -74,7 +137,21 @@ func MakeMultiNodeClients(_ testing.TB, c *Cluster, made *[]*clientv3.Client) fu
 }
 
 func NewClient(_ testing.TB, config clientv3.Config) (*clientv3.Client, error) {
+	token, _ := tokens.Load(config.Endpoints[0])
+	config.Token = token.(string)
 	return clientv3.New(config)
+}
+
+// WaitClientV3 waits until a client can read again.
+func WaitClientV3(t testing.TB, kv clientv3.KV) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for ctx.Err() == nil {
+		if _, err := kv.Get(ctx, "/"); err == nil {
+			return
+		}
+	}
+	t.Fatal("the client can't read")
 }
 
 func CloseClients(_ testing.TB, clients []*clientv3.Client) {

@@ -7,9 +7,8 @@ import { createServer, type IncomingMessage } from "node:http";
 import { setTimeout } from "node:timers/promises";
 import { seed } from "../budget.test-kit.ts";
 import { TestCluster } from "../integration/harness/cluster.test-kit.ts";
-import { ConstantMoves } from "../integration/harness/constant-moves.test-kit.ts";
+import { MovingShards } from "../integration/harness/moving-shards.test-kit.ts";
 import type { TestNode } from "../integration/harness/node.test-kit.ts";
-import { ShardedStore } from "../integration/harness/sharded-store.test-kit.ts";
 import { FaultNetwork } from "../integration/linearizability/fault-network.test-kit.ts";
 import { listenOn } from "../listen.test-kit.ts";
 import { Random } from "../simulation/random.test-kit.ts";
@@ -21,6 +20,9 @@ const FAULT_MS = 3_000;
 
 /** How many times a key range moves between shards under traffic, before and after a fault. */
 const MOVES = 3;
+
+/** Where shards are cut at first, within the keys of both workloads. */
+const CUTS = ["key1", "key2", "/registry/"];
 
 type Fault = (
   site: { readonly cluster: TestCluster; readonly network: FaultNetwork },
@@ -63,55 +65,58 @@ class RobustnessStore {
   /** The store's clusters, one for each shard. */
   readonly clusters: readonly TestCluster[];
   readonly #network = new FaultNetwork();
-  readonly #store: TestCluster | ShardedStore;
+  readonly #store: TestCluster | MovingShards;
   readonly #random: Random;
-  #moves: ConstantMoves | null = null;
 
   constructor(shards: number, random: Random) {
     // Keep the whole log, because the validators need every command.
     const log = { snapshotCatchupEntries: 10_000_000, snapshotCatchupEntriesMax: 10_000_000 };
     const options = { servesEtcd: true, network: this.#network, settings: { log } };
-    this.#store = shards === 1 ? new TestCluster(options) : new ShardedStore(shards, options);
-    this.clusters = this.#store instanceof ShardedStore ? this.#store.shards : [this.#store];
+    const store = shards === 1 ? new TestCluster(options) : new MovingShards(options, CUTS);
+    this.#store = store;
+    this.clusters = store instanceof MovingShards ? store.store.shards : [store];
     this.#random = random;
+  }
+
+  get #shards(): MovingShards | null {
+    return this.#store instanceof MovingShards ? this.#store : null;
+  }
+
+  get #nodes(): readonly TestNode[] {
+    return this.clusters.flatMap(({ nodes }) => nodes);
   }
 
   async form(): Promise<object> {
     const store = this.#store;
-    await store.form();
-    if (store instanceof ShardedStore) {
-      await store.configure();
-      this.#moves = new ConstantMoves(store, ["/"], this.#random.fork("moves"));
-    }
-    const token = await tokenFor(store instanceof ShardedStore ? store.shard(0) : store);
-    return { endpoints: store.nodes.map(({ etcdAddress }) => etcdAddress), token };
+    await (store instanceof MovingShards ? store.start() : store.form());
+    const token = await tokenFor(store instanceof MovingShards ? store.store.shard(0) : store);
+    return { endpoints: this.#nodes.map(({ etcdAddress }) => etcdAddress), token };
   }
 
   /** Injects a fault into the leader, since that is the worst node to lose. */
   async inflict(fault: Fault): Promise<void> {
     const cluster = this.#random.pick(this.clusters);
-    await this.#moves?.progresses(MOVES);
+    await this.#shards?.moves.progresses(MOVES);
     await fault({ cluster, network: this.#network }, await cluster.leader());
     await cluster.leader();
-    await this.#moves?.progresses(MOVES);
+    await this.#shards?.moves.progresses(MOVES);
   }
 
   /** Stops the store, and returns the commands that it has applied. */
   async end(): Promise<object> {
-    await this.#moves?.[Symbol.asyncDispose]();
+    const moves = await this.#shards?.stop();
     const leaders = await Promise.all(this.clusters.map((cluster) => cluster.leader()));
     for (const cluster of this.clusters) cluster.assertNoUnexpectedEnd();
-    await Promise.all(this.#store.nodes.map((node) => node.terminate()));
+    await Promise.all(this.#nodes.map((node) => node.terminate()));
     const account =
-      this.#moves === null
+      moves === undefined
         ? { applied: leaders.flatMap(readAppliedCommands) }
-        : { ...readShardedCommands(leaders), moves: this.#moves.finished };
+        : { ...readShardedCommands(leaders), moves };
     await this.destroy();
     return account;
   }
 
   async destroy(): Promise<void> {
-    await this.#moves?.[Symbol.asyncDispose]();
     await this.#store.destroy();
     this.#network.close();
   }

@@ -15,10 +15,6 @@ const PATCHES = [
   // Patch the clients in etcd's robustness tests to send an authentication token.
   ["client/client.go", '\t"fmt"\n', '\t"fmt"\n\t"os"\n'],
   ["client/client.go", "clientv3.Config{\n", '$&\t\tToken: os.Getenv("STORE_TOKEN"),\n'],
-  // Prefix all keys with "/", so that they form one partition and move between shards together.
-  ["traffic/traffic.go", '"key"', '"/key"'],
-  ["traffic/traffic.go", '"tombstone"', '"/tombstone"'],
-  ["traffic/kubernetes.go", '"compact_rev_key"', '"/compact_rev_key"'],
   // Check for an empty store by key count, not by revision 1: a shard move raises the revision.
   ["traffic/traffic.go", "resp.Header.Revision != 1", "resp.Count != 0"],
 ] as const;

@@ -47,13 +47,13 @@ var faults = []string{"kill", "pause", "cutOff", "killAll"}
 
 func TestRobustness(t *testing.T) { runAll(t, 1) }
 
-// TestMovingPartition runs the robustness tests while all keys move back and forth between shards.
-func TestMovingPartition(t *testing.T) {
+// TestMovingShards runs them on three shards that are cut at random keys and keep moving.
+func TestMovingShards(t *testing.T) {
 	// With shards, raise the timeout and lower the load: writes wait for moves, and more nodes run.
 	timeout, keyValue := traffic.RequestTimeout, load.KeyValue
 	defer func() { traffic.RequestTimeout, load.KeyValue = timeout, keyValue }()
 	traffic.RequestTimeout, load.KeyValue = time.Second, &traffic.KeyValueVeryLow
-	runAll(t, 2)
+	runAll(t, 3)
 }
 
 func runAll(t *testing.T, shards int) {

@@ -1,11 +1,18 @@
 /**
- * Gives each test a new store of three nodes. None is formed in advance: that would take processor
- * time from the running test.
+ * Gives each test a new store: three nodes, or three shards that keep moving. None is formed in
+ * advance: that would take processor time from the running test.
  */
-import { createServer, type Server } from "node:http";
+import assert from "node:assert/strict";
+import { createServer, type IncomingMessage, type Server } from "node:http";
 import { TestCluster } from "../integration/harness/cluster.test-kit.ts";
+import { MovingShards } from "../integration/harness/moving-shards.test-kit.ts";
+import type { TestNode } from "../integration/harness/node.test-kit.ts";
+import { FaultNetwork } from "../integration/linearizability/fault-network.test-kit.ts";
 import { listenOn } from "../listen.test-kit.ts";
 import { type Result, type Run, runTests } from "./go-tests.ts";
+
+/** Where a suite's shards are cut at first, or null for a store without shards. */
+export type Cuts = readonly string[] | null;
 
 export async function formOne(): Promise<TestCluster> {
   const cluster = new TestCluster({ servesEtcd: true });
@@ -22,18 +29,90 @@ export async function tokenFor(cluster: TestCluster): Promise<string> {
   return cluster.token("conformance", grants, 36_000);
 }
 
+/** A test's store. What etcd's tests call member n is the nth node of every shard. */
+class Store {
+  readonly #network = new FaultNetwork();
+  readonly #shards: MovingShards | null;
+  readonly #clusters: readonly TestCluster[];
+
+  /** @param members 0 if the test doesn't care, because it neither stops nor isolates any */
+  constructor(cuts: Cuts, members: number) {
+    const faults = members > 0 && { nodes: members, network: this.#network };
+    const options = { servesEtcd: true, nodes: cuts === null ? 3 : 1, ...faults };
+    this.#shards = cuts && new MovingShards(options, cuts);
+    this.#clusters = this.#shards?.store.shards ?? [new TestCluster(options)];
+  }
+
+  get moves(): number {
+    return this.#shards?.moves.finished ?? 0;
+  }
+
+  /** Starts the store. Its endpoints are on different members and shards, as far as there are. */
+  async start(members: number): Promise<{ endpoints: readonly string[]; token: string }> {
+    const clusters = this.#clusters;
+    const home = clusters[0] ?? assert.fail();
+    await (this.#shards?.start() ?? home.form());
+    const endpoints = Array.from({ length: members || 3 }, (_, at) => {
+      const { nodes } = clusters[at % clusters.length] ?? home;
+      return nodes[at % nodes.length]?.etcdAddress ?? assert.fail();
+    });
+    return { endpoints, token: await tokenFor(home) };
+  }
+
+  async inflict(fault: string, member: number): Promise<void> {
+    const clusters = this.#clusters;
+    const own = clusters.flatMap(({ nodes }) => nodes[member] ?? []);
+    if (fault === "stop") await Promise.all(own.map((node) => node.terminate()));
+    else if (fault === "restart") await Promise.all(clusters.map((one) => restart(one, member)));
+    else if (fault === "elect") await Promise.all(clusters.map((one) => one.leader()));
+    else if (fault === "isolate") this.#isolate(own);
+    else if (fault === "heal") this.#network.heal();
+    else throw new Error(`there is no fault ${fault}`);
+  }
+
+  showLogs(): void {
+    for (const cluster of this.#clusters) cluster.showLogs();
+  }
+
+  async destroy(): Promise<void> {
+    await (this.#shards ?? this.#clusters[0])?.destroy();
+    this.#network.close();
+    for (const cluster of this.#clusters) cluster.assertNoUnexpectedEnd();
+  }
+
+  #isolate(own: readonly TestNode[]): void {
+    for (const other of this.#clusters.flatMap((cluster) => cluster.others(...own))) {
+      for (const { name } of own) {
+        this.#network.set(name, other.name, { type: "held" });
+        this.#network.set(other.name, name, { type: "held" });
+      }
+    }
+  }
+}
+
+async function restart(cluster: TestCluster, member: number): Promise<void> {
+  const node = cluster.nodes[member] ?? assert.fail(`there is no member ${member}`);
+  node.start();
+  await cluster.responses(node);
+}
+
 class NewStores {
   readonly #server: Server;
-  readonly #used = new Map<string, TestCluster>();
+  readonly #cuts: Cuts;
+  readonly #used = new Map<string, Store>();
   /** The errors of stores that stopped unexpectedly or failed to start. */
   readonly faults: string[] = [];
+  /** How many moves have finished while tests ran. */
+  moves = 0;
 
-  constructor() {
+  constructor(cuts: Cuts) {
+    this.#cuts = cuts;
     this.#server = createServer((request, response) => {
-      const responding = request.method === "GET" ? this.#give() : this.#take(request.url ?? "");
-      responding.then(
+      this.#respond(request).then(
         (reply) => response.end(JSON.stringify(reply)),
         (error: unknown) => {
+          // Print it now, because the Go test panics and ends the whole run.
+          console.error(error);
           this.faults.push(String(error));
           response.destroy();
         },
@@ -48,37 +127,48 @@ class NewStores {
 
   async close(): Promise<void> {
     this.#server.close();
-    const left = [...this.#used.values()];
-    await Promise.all(left.map((cluster) => cluster.destroy()));
+    await Promise.all([...this.#used.keys()].map((name) => this.#take(name)));
   }
 
-  async #give(): Promise<object> {
-    const cluster = await formOne();
-    const endpoints = endpointsOf(cluster);
-    this.#used.set(`/${endpoints[0]}`, cluster);
-    return { endpoints, token: await tokenFor(cluster) };
-  }
-
-  async #take(url: string): Promise<object> {
-    const cluster = this.#used.get(url);
-    this.#used.delete(url);
-    cluster?.assertNoUnexpectedEnd();
-    await cluster?.destroy();
+  /** `GET /MEMBERS` creates a store. `POST /ENDPOINT` ends it, unless `/FAULT/MEMBER` follows. */
+  async #respond({ method, url = "" }: IncomingMessage): Promise<object> {
+    const [, name = "", fault, member] = url.split("/");
+    if (method === "GET") return await this.#give(Number(name));
+    if (fault === undefined) await this.#take(name);
+    else await this.#used.get(name)?.inflict(fault, Number(member));
     return {};
+  }
+
+  async #give(members: number): Promise<object> {
+    const store = new Store(this.#cuts, members);
+    const reply = await store.start(members).catch(async (error: unknown) => {
+      store.showLogs();
+      await store.destroy();
+      throw error;
+    });
+    this.#used.set(reply.endpoints[0] ?? "", store);
+    return reply;
+  }
+
+  async #take(name: string): Promise<void> {
+    const store = this.#used.get(name);
+    this.#used.delete(name);
+    this.moves += store?.moves ?? 0;
+    await store?.destroy();
   }
 }
 
 /** Runs Go tests that request their stores from the URL in `NEW_STORES`. */
 export async function runOnNewStores(
   program: string,
-  run: Omit<Run, "env">,
+  { cuts, ...run }: Omit<Run, "env"> & { readonly cuts: Cuts },
 ): Promise<readonly Result[]> {
-  const stores = new NewStores();
-  try {
-    const results = await runTests(program, { ...run, env: { NEW_STORES: await stores.listen() } });
-    if (stores.faults.length > 0) throw new Error(stores.faults.join("\n"));
-    return results.filter(({ name }) => !name.includes("/"));
-  } finally {
-    await stores.close();
-  }
+  const stores = new NewStores(cuts);
+  const env = { NEW_STORES: await stores.listen(), HAS_GAPS: String(cuts !== null) };
+  const results = await runTests(program, { ...run, env }).finally(() => stores.close());
+  if (stores.faults.length > 0) throw new Error(stores.faults.join("\n"));
+  if (cuts !== null) console.log(`${stores.moves} moves`);
+  // A single test may be over before its first move is.
+  if (cuts !== null && run.only === "") assert.ok(stores.moves > 0, "no range has moved");
+  return results.filter(({ name }) => !name.includes("/"));
 }

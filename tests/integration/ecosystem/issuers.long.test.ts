@@ -42,7 +42,7 @@ test(
   DEADLINE,
   async (t) => {
     const vault = fromCondaForge("vault=2.0.1", "vault");
-    await onSite(t, { users: {} }, async (site) => {
+    await onSite(t, { users: {}, isAboutOneNode: true }, async (site) => {
       const address = `127.0.0.1:${await choosePort()}`;
       const env = { VAULT_DEV_ROOT_TOKEN_ID: "root", VAULT_DEV_LISTEN_ADDRESS: address };
       await site.start([vault, "server", "-dev"], { env }).prints(/Development mode should NOT/);
@@ -84,7 +84,7 @@ test(
 );
 
 test("a service account's token from a real API server works", DEADLINE, async (t) => {
-  await onSite(t, { users: {} }, async (site) => {
+  await onSite(t, { users: {}, isAboutOneNode: true }, async (site) => {
     const bin = (name: string): string => join(labHome(), "bin", name);
     const [port, clients, peers] = [await choosePort(), await choosePort(), await choosePort()];
     const etcd = `http://127.0.0.1:${clients}`;

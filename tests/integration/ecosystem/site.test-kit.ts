@@ -1,4 +1,4 @@
-/** Three nodes whose users have a password and one prefix each, and the programs that use them. */
+/** A store whose users have a password and one prefix each, and the programs that use them. */
 import assert from "node:assert/strict";
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -9,6 +9,7 @@ import { generatePassword } from "../../../client/src/password.ts";
 import { createCa, issueCertificate, validForDays } from "../../../local/src/index.ts";
 import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { type ClusterOptions, runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { MovingShards } from "../harness/moving-shards.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 /** The test timeout, which includes the time to install a program. */
@@ -47,9 +48,10 @@ export class Program {
 }
 
 export interface Site {
+  /** The whole store, or its shard 0. */
   readonly cluster: TestCluster;
   readonly directory: string;
-  /** `host:port` of each node. */
+  /** `host:port` of each node of `cluster`. */
   readonly endpoints: readonly string[];
   passwordOf(user: string): string;
   /** Returns a user's variables ENDPOINTS, NAME and PASSWORD, plus CA, CERT and KEY with TLS. */
@@ -65,6 +67,8 @@ interface SiteOptions {
   readonly users: Readonly<Record<string, Grant>>;
   /** Nodes use TLS, and each user also has a certificate. */
   readonly hasTls?: true;
+  /** The test changes the settings of one node, so shards would add nothing to it. */
+  readonly isAboutOneNode?: true;
   readonly auth?: Readonly<Record<string, number>>;
 }
 
@@ -94,11 +98,24 @@ async function configure({ users, hasTls, auth }: SiteOptions, write: Site["writ
   return { environments, options };
 }
 
-/** Runs a test on a new cluster. A failure shows the end of every program's output. */
+type Scenario = (site: Site) => Promise<void>;
+
+/** Runs a test on a new cluster, and then on three shards that keep moving. */
 export async function onSite(
   t: TestContext,
   setup: SiteOptions,
-  scenario: (site: Site) => Promise<void>,
+  scenario: Scenario,
+): Promise<void> {
+  await t.test("on three nodes", (t) => runOn(t, { ...setup, isSharded: false }, scenario));
+  if (setup.isAboutOneNode) return;
+  await t.test("on moving shards", (t) => runOn(t, { ...setup, isSharded: true }, scenario));
+}
+
+/** Runs a test on a new store. A failure shows the end of every program's output. */
+async function runOn(
+  t: TestContext,
+  setup: SiteOptions & { readonly isSharded: boolean },
+  scenario: Scenario,
 ): Promise<void> {
   const directory = makeDirectory(t);
   const write: Site["write"] = (name, content) => {
@@ -131,5 +148,7 @@ export async function onSite(
       await Promise.all(started.map((program) => program.stop()));
     }
   };
-  await runScenario(t, play, options);
+  if (!setup.isSharded) return await runScenario(t, play, options);
+  const cuts = new Set(Object.values(setup.users).map(({ prefix }) => prefix));
+  await new MovingShards(options, [...cuts, "/"]).run(t, (store) => play(store.shard(0)));
 }
