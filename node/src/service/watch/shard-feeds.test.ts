@@ -11,7 +11,7 @@ function makeShard() {
     followers.add(listener);
     return () => followers.delete(listener);
   };
-  return { followers, follow, position: { revision: 1 } };
+  return { followers, follow, hurry: () => undefined, position: { revision: 1 } };
 }
 
 test("a watch switches to a new shard that reuses a removed shard's number, even if this node missed the removal", () => {
