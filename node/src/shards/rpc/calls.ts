@@ -110,7 +110,7 @@ export interface Chunk extends Interval, Size {
 export interface Census {
   /** The measured key intervals, in order. Together they cover exactly the shard's ranges. */
   readonly chunks: readonly Chunk[];
-  /** False if the shard's key ranges or partition prefixes changed after it was measured. */
+  /** False if the shard's key ranges or the hints changed after it was measured. */
   readonly isCurrent: boolean;
 }
 

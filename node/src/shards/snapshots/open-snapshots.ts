@@ -1,6 +1,6 @@
 /**
  * The snapshots that this member streams to the nodes that coordinate backups. Each is identified
- * by the revision at which its shard paused, and is closed if its coordinator stops reading.
+ * by the revision at which shard 0 paused, and is closed if its coordinator stops reading.
  */
 import { nextChunk, ReplicaError, type SnapshotSource, tolerate } from "../../replica/index.ts";
 import type { ShardsOptions } from "../ports.ts";
