@@ -1,6 +1,6 @@
 /**
  * The types of the state machine, which has etcd's data model. The store has one revision, which
- * never decreases. All effects of a command share one new revision. A sharded store also skips some.
+ * never decreases. All effects of a command share one new revision. A sharded store skips some.
  */
 
 import type { CopyCursor, Interval, Move, ShardMap, ShardState, Size } from "./shard/types.ts";
