@@ -45,6 +45,20 @@ function edit(file: string, find: string, replace = ""): Edit {
   return { file, find, replace };
 }
 
+/** A shard that misses a decision may lose a part of a write, a lease's end or a handover. */
+const LOST_DECISION = [
+  "atomic",
+  "serial",
+  "nothingLost",
+  "oneOwner",
+  "watch",
+  "past",
+  "ends",
+  "leaseEnds",
+  "unlocks",
+  "progress",
+] as const;
+
 const orderBugs: readonly Mutant[] = [
   {
     bug: "a shard numbers its writes by itself",
@@ -115,13 +129,13 @@ const orderBugs: readonly Mutant[] = [
         "(latest <= applied || count > 0)",
       ),
     ],
-    caughtBy: violates("atomic", "serial", "ends"),
+    caughtBy: violates(...LOST_DECISION),
   },
   {
     bug: "a write overtakes a decision whose proposal was rejected",
     seenIn: ORDER,
     edits: [edit(APPLY, "stamp.after <= view.revision && ")],
-    caughtBy: violates("atomic", "serial"),
+    caughtBy: violates(...LOST_DECISION),
   },
   {
     bug: "a shard releases an overdue part without telling shard 0",
@@ -151,7 +165,7 @@ const orderBugs: readonly Mutant[] = [
     bug: "a range is handed over while a prepared part has a lock in it",
     seenIn: ORDER,
     edits: [edit(STEPS, "isLocked(view, [move]) ? null : revision", "revision")],
-    caughtBy: violates("nothingLost"),
+    caughtBy: violates("nothingLost", "closed", "forward"),
   },
 ];
 
@@ -161,7 +175,7 @@ export const shardingBugs: readonly Mutant[] = [
     bug: "the target adopts a range that the source hasn't released",
     seenIn: PROTOCOL,
     edits: [edit(STEPS, '    [move.from, { type: "release", move, size }],\n')],
-    caughtBy: violates("oneOwner"),
+    caughtBy: violates("oneOwner", "nothingLost"),
   },
   {
     bug: "the source releases a range before its last changes are copied",
@@ -218,7 +232,7 @@ export const shardingBugs: readonly Mutant[] = [
       edit(
         STEPS,
         "view.recordOf(record) === null",
-        "view.recordOf(record) === null && !state.past.some((one) => encloses(one, incoming.move))",
+        "view.recordOf(record) === null && !state.past.some((one) => overlaps(one, incoming.move))",
       ),
     ],
     caughtBy: violates("once"),

@@ -113,9 +113,9 @@ export class Requests {
   }
 
   /** Sends a batch or a range delete whose keys may be on several shards. */
-  async span(shards: Shards): Promise<void> {
+  async span(shards: Shards, key: string = this.#key()): Promise<void> {
     this.#lastId += 1;
-    const [put, other] = [this.#put(this.#key()), this.#put(this.#key())];
+    const [put, other] = [this.#put(key), this.#put(this.#key())];
     const command = this.#random.pick<RetryableCommand>([
       { type: "batch", operations: [put, other] },
       { type: "batch", operations: [put, { type: "delete", key: fromBound(this.#key()) }, other] },
@@ -236,8 +236,9 @@ export class Requests {
       .find((one) => this.#oracle.leases.has(one));
     if (lease !== undefined && this.#random.chance(0.4)) {
       await writer(shards).propose({ type: "revokeLease", lease }, DEADLINE_MS);
-    } else if (this.#random.chance(0.3)) await this.span(shards);
-    else if (keys.length > 0) await this.put(shards, this.#random.pick(keys));
+    } else if (keys.length > 0) {
+      await this[this.#random.pick(["put", "span"] as const)](shards, this.#random.pick(keys));
+    }
   }
 
   /**

@@ -70,8 +70,12 @@ export function localPort(
   return port;
 }
 
-/** The longest that a proposal is held up. It's more than a part or a freeze may last. */
-const DELAY_MS_MAX = 900;
+/** How long a commit point is held up. A part or a freeze may last 500 ms. */
+const COMMIT_DELAYS_MS = [30, 150, 700, 700];
+/** How long a stamped proposal is held up. Any later one makes it void, so most are short. */
+const STAMP_DELAYS_MS = [5, 10, 20, 40, 300];
+/** Commit points are rare, so their mishaps are this many times as likely. */
+const COMMIT_WEIGHT = 3;
 
 export class Shard {
   /** The chance that a proposal which orders the shards is rejected or held up. */
@@ -154,17 +158,17 @@ export class Shard {
     const { coverage, system } = this.#world;
     const random = this.#random;
     const propose = port.propose.bind(port);
-    const delayed: ReplicaPort["propose"] = (command, deadlineMs) =>
-      sleep(runtime, random.integer(1, DELAY_MS_MAX)).then(() => propose(command, deadlineMs));
     port.propose = (command, deadlineMs) => {
+      const delayed = (delaysMs: readonly number[]) =>
+        sleep(runtime, random.pick(delaysMs)).then(() => propose(command, deadlineMs));
       const isCommitPoint =
         command.type === "shard" && ["commit", "handover"].includes(command.step.type);
-      const isOrdering = isCommitPoint || command.type === "stamped";
-      if (!isOrdering || !random.chance(this.mishapChance)) return propose(command, deadlineMs);
+      const weight = isCommitPoint ? COMMIT_WEIGHT : Number(command.type === "stamped");
+      if (!random.chance(weight * this.mishapChance)) return propose(command, deadlineMs);
       coverage.count(`fault mishap of a ${isCommitPoint ? "commit point" : "stamp"}`);
-      if (isCommitPoint) return delayed(command, deadlineMs);
+      if (isCommitPoint) return delayed(COMMIT_DELAYS_MS);
       const code = random.pick(["OVERLOADED", "OUTCOME_UNKNOWN"] as const);
-      if (code === "OUTCOME_UNKNOWN") delayed(command, deadlineMs).catch(system.replica.tolerate);
+      if (code === "OUTCOME_UNKNOWN") delayed(STAMP_DELAYS_MS).catch(system.replica.tolerate);
       return Promise.reject(new system.replica.ReplicaError(code, "a simulated mishap"));
     };
     return port;

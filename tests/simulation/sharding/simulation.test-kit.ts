@@ -171,7 +171,7 @@ export class ShardedSimulation {
     );
     Object.assign(network.conditions, scenario.conditions);
     this.#crashChance = random.pick([0.01, 0.05, 0.15]);
-    const mishapChance = random.pick([0, 0.01, 0.04]);
+    const mishapChance = scenario.faults.length === 0 ? 0.08 : random.pick([0, 0.02, 0.08]);
     for (const shard of this.#shards) shard.mishapChance = mishapChance;
     for (const { administrator } of this.#shards) administrator.mayDisturb(true);
     await this.#runFor(scenario.safetyUs);

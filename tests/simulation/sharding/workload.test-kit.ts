@@ -69,7 +69,11 @@ export class Workload {
     every(random.pick([300_000, 3_000_000]), "cancel", ({ admin }) => admin.cancel(DEADLINE_MS));
     // Pause the store as a backup does, whose coordinator then dies.
     if (random.chance(0.3))
-      every(2_000_000, "pause", ({ topology }) => topology.home.step({ type: "pause" }));
+      every(
+        2_000_000,
+        "pause",
+        async ({ topology }) => await topology.home.step({ type: "pause" }),
+      );
     if (random.chance(0.5))
       this.#repeat(1_000_000, () => this.configure(random.pick([1, 2, 3, 3, 3])));
   }
