@@ -141,7 +141,9 @@ class Subject {
       return `${milliseconds(median(own))} ms (${milliseconds(median(base))}): ${ratio} ×`;
     };
     const put = await ratioOf((client) => client.put(one, value));
-    const txn = await ratioOf((client) => client.txn({ if: [{ key: one, exists: true }], do: puts }));
+    const txn = await ratioOf((client) =>
+      client.txn({ if: [{ key: one, exists: true }], do: puts }),
+    );
     return `A lone put takes ${put}. A transaction over two shards takes ${txn}.`;
   }
 

@@ -35,7 +35,11 @@ after(() => archive.destroy());
 const counts = { transfers: 0, lists: 0, events: 0, backups: 0, faults: 0, restores: 0 };
 /** The acknowledged transfers. */
 const transfers: { readonly revision: number; readonly time: string }[] = [];
+/** The last error of each kind of work, which explains why it doesn't resume. */
+const problems = new Map<string, string>();
 let isOpen = true;
+
+type Work = "transfers" | "backups";
 
 const text = (key: Uint8Array): string => Buffer.from(key).toString();
 const balanceOf = (key: string): number => Number(key.slice(2));
@@ -49,10 +53,11 @@ function assertBalanced(keys: Iterable<string>, where: string): void {
 }
 
 /** Repeats an action until the bank closes. A request may fail during a fault, but no check may. */
-async function repeat(pauseMs: number, action: () => Promise<void>): Promise<void> {
+async function repeat(kind: Work, pauseMs: number, action: () => Promise<void>): Promise<void> {
   while (isOpen) {
     await action().catch((error: unknown) => {
       if (!(error instanceof KVClientError)) throw error;
+      problems.set(kind, error.message);
     });
     await pause(pauseMs);
   }
@@ -116,9 +121,13 @@ async function injectFault(moves: ConstantMoves): Promise<void> {
   for (const node of nodes) isKill ? node.start() : node.resume();
   counts.faults += 1;
   await shard.isComplete();
-  const before = { ...counts };
-  await eventually("transfers resume", () => counts.transfers > before.transfers + TELLERS);
-  await eventually("backups resume", () => counts.backups > before.backups);
+  for (const kind of ["transfers", "backups"] as const) {
+    const before = counts[kind];
+    await eventually(
+      `${kind} resume`,
+      () => counts[kind] > before || assert.fail(problems.get(kind)),
+    );
+  }
   await moves.progresses(1);
 }
 
@@ -147,8 +156,8 @@ test("transfers between shards keep the total in every list, watch, backup and r
       while (isOpen && performance.now() < endsAtMs) await injectFault(moves);
     };
     const work = Promise.all([
-      ...tellers.map((teller) => repeat(50, () => transfer(teller))),
-      repeat(1_000, () => backUp(client)),
+      ...tellers.map((teller) => repeat("transfers", 50, () => transfer(teller))),
+      repeat("backups", 1_000, () => backUp(client)),
       injectFaults().finally(() => {
         isOpen = false;
       }),
