@@ -70,6 +70,8 @@ export class Restores {
   readonly #world: Surroundings;
   readonly #truth: Truth;
   readonly #archive: Archive;
+  /** The revision that shard 0 had at the time that is being restored, once it's known. */
+  #revisionAtTime: number | null = null;
 
   constructor(world: Surroundings, truth: Truth, store: ObjectStore) {
     this.#world = world;
@@ -94,11 +96,19 @@ export class Restores {
     states: Map<string, ArchivedState> = new Map(),
   ): Promise<ReadonlyMap<string, KvRecord>> {
     const { system, coverage } = this.#world;
+    this.#revisionAtTime = null;
     try {
       const records = await this.#restore(store, system.archive.pinTarget(store, wanted), states);
       coverage.count(`restores to ${wanted.type}`);
       return records;
     } catch (error) {
+      // A time means shard 0's revision at that time, which another shard may not have archived.
+      const revision = this.#revisionAtTime;
+      const isAhead =
+        revision !== null &&
+        this.#truth.shards.length > 1 &&
+        !store.periods.some((one) => system.archive.includes(one, { type: "revision", revision }));
+      if (isAhead && codeOf(error) === "ARCHIVE_GAP") return new Map();
       if (codeOf(error) === "") throw error;
       throw new Violation(
         PROPERTIES.restorable,
@@ -122,7 +132,11 @@ export class Restores {
         new system.archive.ArchivedState({ archive: this.#archive, createEngine });
       states.set(catalog.directory, state);
       await state.advance(catalog, until);
-      this.#checkPosition(state.built, until);
+      const { revision } = state.built.machine.summary;
+      // A second replay to a time starts from the last entry of that time's revision.
+      const isRepeated = until.type === "time" && revision === this.#revisionAtTime;
+      if (!isRepeated) this.#checkPosition(state.built, until);
+      if (until.type === "time") this.#revisionAtTime = revision;
       return state.built;
     };
     const replay = async (catalog: Catalog, until: RestoreTarget) =>
