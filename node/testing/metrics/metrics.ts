@@ -186,6 +186,8 @@ function makeReplica(status: () => ReplicaStatus): ReplicaService {
       lease: unused,
       leases: unused,
       leasedKeys: unused,
+      decisions: unused,
+      preparedPart: unused,
       idempotencyRecord: unused,
       idempotencyRecords: unused,
       sizes: unused,
