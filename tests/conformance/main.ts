@@ -70,8 +70,8 @@ which KVCluster doesn't have.`,
     title: "The same recipes, on moving shards",
     about: `Where a test stops or isolates a member, that happens to one node of each shard.
 
-Changed: \`TestLeasingPutInvalidateNew\` and \`TestLeasingPutInvalidateExisting\` ignore the header's
-revision when they compare a cached response with a new one. A move raises it without a write.`,
+Changed: \`TestLeasingPutInvalidateNew\` and \`TestLeasingPutInvalidateExisting\` ignore the
+header's revision when they compare a cached response with a new one. A move raises it too.`,
     run: (only) => runRecipeTests(only, true),
   },
   {

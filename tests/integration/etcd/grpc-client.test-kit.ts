@@ -51,18 +51,26 @@ const methods: {
   Resign: [ELECTION, locks.ResignRequest, locks.ResignResponse],
 };
 
+function connectTo(url: string): ClientHttp2Session {
+  // Ignore session errors, because the session's calls fail too.
+  return connect(url, { maxSessionMemory: 1000 }).on("error", () => undefined);
+}
+
 export class GrpcClient implements Disposable {
-  readonly #session: ClientHttp2Session;
+  readonly #url: string;
+  #session: ClientHttp2Session;
   readonly #metadata: Readonly<Record<string, string>>;
 
   constructor(url: string, metadata: Readonly<Record<string, string>> = {}) {
-    // Ignore session errors, because the session's calls fail too.
-    this.#session = connect(url, { maxSessionMemory: 1000 }).on("error", () => undefined);
+    this.#url = url;
+    this.#session = connectTo(url);
     this.#metadata = { ":method": "POST", "content-type": "application/grpc", ...metadata };
   }
 
   open<M extends keyof Methods>(method: M): TestCall<Methods[M][0], Methods[M][1]> {
     const [service, request, response] = methods[method];
+    // A node closes a connection that has been idle for long.
+    if (this.#session.closed) this.#session = connectTo(this.#url);
     const stream = this.#session.request({ ":path": `/${service}/${method}`, ...this.#metadata });
     return new TestCall(stream, [request, response]);
   }

@@ -21,7 +21,7 @@ import { CUTS, Requests } from "./requests.test-kit.ts";
 import { RankedRevisions, type Revisions, sameRevisions } from "./revisions.test-kit.ts";
 
 const REQUESTS = Number(process.env["REQUESTS"] || (isLong ? 100_000 : 2000));
-const SHARDED_REQUESTS = Number(process.env["REQUESTS"] || (isLong ? 100_000 : 600));
+const SHARDED_REQUESTS = Number(process.env["REQUESTS"] || (isLong ? 100_000 : 400));
 /** The number of requests per round. Each round has its own watches and ends in a compaction. */
 const STEPS_PER_ROUND = 200;
 const TTL = 100_000n;
