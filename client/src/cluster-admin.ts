@@ -333,7 +333,8 @@ export class ClusterAdmin {
 
   /**
    * Replaces shards that have lost their quorum with new clusters that were rebuilt from their
-   * surviving data. This compacts the store.
+   * surviving data, the archive or a backup, or that are empty. This compacts the store. The
+   * response's `losses` lists the affected ranges.
    *
    * @throws SHARDING_CONFLICT or SHARD_UNAVAILABLE.
    * @example

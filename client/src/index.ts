@@ -8,6 +8,7 @@ export type {
   KeyLocation,
   MoveRequest,
   MoveStatus,
+  RangeLoss,
   RestorablePeriod,
   RestorePoint,
   RestoreTestSummary,

@@ -28,6 +28,7 @@ export function shardsOf(given: Partial<ShardsResponse> = {}, down = -1): Shards
       retainMs: 0,
       lastMove: null,
     },
+    losses: [],
     hotspots: [],
     shards: [0, 1].map((number) => ({
       ...{ number, clusterId: String(number).repeat(32), phase: "active", revision: 16, ...usage },

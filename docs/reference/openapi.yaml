@@ -4392,6 +4392,7 @@ paths:
                   - requested
                   - move
                   - lastMove
+                  - losses
                   - hotspots
                 properties:
                   version:
@@ -4750,6 +4751,46 @@ paths:
                             description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
                     description: The latest move that has ended
+                  losses:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - lost
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                  description: The key, when it is UTF-8
+                                keyBase64:
+                                  type: string
+                                  description: The key in base64, when it is not UTF-8
+                            - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
+                        lost:
+                          enum:
+                            - recentWrites
+                            - someKeys
+                            - allKeys
+                          description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
+                            writes. `someKeys`: only a move's partial copy was left, so keys may be
+                            missing or outdated. `allKeys`: the range was emptied"
+                    description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
                     items:
@@ -4883,6 +4924,7 @@ paths:
                   - requested
                   - move
                   - lastMove
+                  - losses
                   - hotspots
                 properties:
                   version:
@@ -5241,6 +5283,46 @@ paths:
                             description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
                     description: The latest move that has ended
+                  losses:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - lost
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                  description: The key, when it is UTF-8
+                                keyBase64:
+                                  type: string
+                                  description: The key in base64, when it is not UTF-8
+                            - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
+                        lost:
+                          enum:
+                            - recentWrites
+                            - someKeys
+                            - allKeys
+                          description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
+                            writes. `someKeys`: only a move's partial copy was left, so keys may be
+                            missing or outdated. `allKeys`: the range was emptied"
+                    description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
                     items:
@@ -5365,7 +5447,7 @@ paths:
                     additionalProperties: false
                   minItems: 2
                   maxItems: 16
-                  description: All shards, from 0 on. Each is the cluster in the shard map, or one salvaged from it
+                  description: All shards, from 0 on. Each is the cluster in the shard map, or one built to replace it
               additionalProperties: false
       parameters:
         - schema:
@@ -5410,6 +5492,7 @@ paths:
                   - requested
                   - move
                   - lastMove
+                  - losses
                   - hotspots
                 properties:
                   version:
@@ -5768,6 +5851,46 @@ paths:
                             description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
                     description: The latest move that has ended
+                  losses:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - lost
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                  description: The key, when it is UTF-8
+                                keyBase64:
+                                  type: string
+                                  description: The key in base64, when it is not UTF-8
+                            - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
+                        lost:
+                          enum:
+                            - recentWrites
+                            - someKeys
+                            - allKeys
+                          description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
+                            writes. `someKeys`: only a move's partial copy was left, so keys may be
+                            missing or outdated. `allKeys`: the range was emptied"
+                    description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
                     items:
@@ -5862,6 +5985,7 @@ paths:
                   - requested
                   - move
                   - lastMove
+                  - losses
                   - hotspots
                 properties:
                   version:
@@ -6220,6 +6344,46 @@ paths:
                             description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
                     description: The latest move that has ended
+                  losses:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - lost
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                  description: The key, when it is UTF-8
+                                keyBase64:
+                                  type: string
+                                  description: The key in base64, when it is not UTF-8
+                            - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
+                        lost:
+                          enum:
+                            - recentWrites
+                            - someKeys
+                            - allKeys
+                          description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
+                            writes. `someKeys`: only a move's partial copy was left, so keys may be
+                            missing or outdated. `allKeys`: the range was emptied"
+                    description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
                     items:
@@ -6294,6 +6458,7 @@ paths:
                   - requested
                   - move
                   - lastMove
+                  - losses
                   - hotspots
                 properties:
                   version:
@@ -6652,6 +6817,46 @@ paths:
                             description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
                     description: The latest move that has ended
+                  losses:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - lost
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                              description: The key, when it is UTF-8
+                            keyBase64:
+                              type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                  description: The key, when it is UTF-8
+                                keyBase64:
+                                  type: string
+                                  description: The key in base64, when it is not UTF-8
+                            - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
+                        lost:
+                          enum:
+                            - recentWrites
+                            - someKeys
+                            - allKeys
+                          description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
+                            writes. `someKeys`: only a move's partial copy was left, so keys may be
+                            missing or outdated. `allKeys`: the range was emptied"
+                    description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
                     items:

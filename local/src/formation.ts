@@ -234,6 +234,7 @@ export class Formation {
         `the data of every node${shard ? ` of shard ${shard}` : ""} is gone, ` +
           `although cluster ${this.#clusterId} was created here.\n` +
           "Put the node directories back if you still have them.\n" +
+          (shard ? "To keep the other shards, run `RECOVER=1 make run`.\n" : "") +
           this.#options.adviseWithoutData(),
       );
     }

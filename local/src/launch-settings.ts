@@ -32,6 +32,8 @@ export interface LaunchSettings extends BackupSettings {
   readonly recovers: boolean;
   /** Whether a recovery ignores the archive and uses only the survivors' data. */
   readonly skipsArchive: boolean;
+  /** The shards that a recovery may replace with empty ones, if nothing is left of them. */
+  readonly abandonedShards: readonly number[];
   /** Whether clients connect with TLS. */
   readonly isSecure: boolean;
   /** Whether to run demo requests. If null, they run only for a new store without a terminal. */
@@ -62,6 +64,7 @@ const variables = {
   RECOVERY_KEY: "file with the archive's recovery key (default: secrets/recovery-key.txt)",
   RECOVER: "1: after a loss of quorum, start a new cluster from the newest data that is left",
   SKIP_ARCHIVE: "1: RECOVER doesn't read the archive, and loses the writes that only it has",
+  ABANDON_SHARDS: "such as 2 or 1,2: RECOVER gives up these shards' keys if no data is left",
   TLS: "1: clients use TLS, with generated certificates (default 0: plain HTTP)",
   SAMPLES: "1: run the sample operations; 0: never, so that a new store stays unwritten",
 } as const;
@@ -89,6 +92,13 @@ function readNumber(env: Environment, name: LaunchVariable, bounds: Bounds): num
   if (/^\d+$/.test(text) && value >= bounds.min && value <= bounds.max) return value;
   const range = `from ${bounds.min} to ${bounds.max}`;
   throw new LaunchError(`${name} must be a whole number ${range}, not ${JSON.stringify(text)}`);
+}
+
+function readAbandonedShards(env: Environment): readonly number[] {
+  const bounds = { min: 1, max: SHARDS_MAX - 1 };
+  return (env["ABANDON_SHARDS"] ?? "")
+    .split(",")
+    .flatMap((one) => readNumber({ ABANDON_SHARDS: one }, "ABANDON_SHARDS", bounds) ?? []);
 }
 
 function checkUrl(name: LaunchVariable, text: string | null): string | null {
@@ -149,6 +159,7 @@ export function readLaunchSettings(
     ...readBackupSettings(env, cwd, nowMs),
     recovers: readNumber(env, "RECOVER", { min: 0, max: 1 }) === 1,
     skipsArchive: readNumber(env, "SKIP_ARCHIVE", { min: 0, max: 1 }) === 1,
+    abandonedShards: readAbandonedShards(env),
     isSecure: readNumber(env, "TLS", { min: 0, max: 1 }) === 1,
     showsSamples: env["SAMPLES"] ? readNumber(env, "SAMPLES", { min: 0, max: 1 }) === 1 : null,
   };

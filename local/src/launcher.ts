@@ -202,6 +202,7 @@ export class Launcher {
         const missing = shardDirectory(directory.path, known);
         throw new LaunchError(
           `the store has ${shards.length} shards, but ${missing} is missing.\n` +
+            "To keep the other shards, run `RECOVER=1 make run`.\n" +
             this.#adviseWithoutData(),
         );
       }
@@ -327,7 +328,9 @@ export class Launcher {
 
   /** Starts the shards one by one to check their quorums. False as soon as one has none. */
   async #hasQuorums(directory: ClusterDirectory): Promise<boolean> {
-    for (const shard of [0, ...directory.shardNumbers()]) {
+    // Include the recorded shards, as a lost one's directory may be gone.
+    const recorded = Array.from({ length: directory.record.shards }, (_, shard) => shard);
+    for (const shard of new Set([...recorded, ...directory.shardNumbers()])) {
       if (shard > 0) this.#startNodes(this.#nodesToRun(shard));
       if (!(await this.#formation(shard, { deadIsFatal: true }).hasQuorum())) return false;
     }

@@ -33,6 +33,7 @@ import {
   describeNode,
   type LaunchSettings,
   type LocalNode,
+  SHARDS_MAX,
   shardDirectory,
 } from "./launch-settings.ts";
 import { adviseWithoutData } from "./lost-data.ts";
@@ -82,7 +83,8 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   const loss = "Writes that reached only other nodes are lost";
   if (url === null) print(`Recovering from ${names}. ${loss}.`);
   else print(`Recovering from ${names} and ${url}. ${loss}, unless they were archived.`);
-  if (directory.shardNumbers().length > 0) return await recoverShards(parts, survivors);
+  const isSharded = directory.record.shards > 1 || directory.shardNumbers().length > 0;
+  if (isSharded) return await recoverShards(parts, survivors);
   const first = describeNode(settings, 1);
   const unfinished = join(directory.path, UNFINISHED);
   const target = join(unfinished, basename(first.dataDir));
@@ -129,6 +131,7 @@ function reportSources(
 ): void {
   if (directory.record.archive === null) return;
   for (const [shard, { source, reason }] of shards.entries()) {
+    if (source === "none") continue;
     const what = source === "archive" ? "the archive" : "the survivor";
     print(`Using ${what}${shards.length > 1 ? ` for shard ${shard}` : ""}: ${reason}`);
   }
@@ -147,12 +150,33 @@ async function recoverShards(parts: RecoveryParts, survivors: readonly LocalNode
     throw cannotSalvage("the store", cause, advice);
   });
   const salvaged = JSON.parse(output);
+  checkAbandoned(parts, salvaged);
   reportSources(parts, Object.values(salvaged.members ?? [salvaged]));
   for (const range of salvaged.incompleteRanges ?? [])
     print(`No survivor has all keys from ${range}. Compare them with a backup.`);
   const outputs = await buildShards(parts, file, salvaged.shards ?? 1);
   rmSync(file);
   commit(parts, outputs, "Recovered");
+}
+
+/** Checks that the user has named each shard of which nothing is left. @throws LaunchError */
+function checkAbandoned(
+  { settings, directory, print }: RecoveryParts,
+  salvaged: { abandonedShards?: readonly number[]; incompleteRanges?: readonly string[] },
+): void {
+  const { abandonedShards: lost = [], incompleteRanges: ranges = [] } = salvaged;
+  if (lost.every((shard) => settings.abandonedShards.includes(shard))) {
+    for (const shard of lost) print(`Abandoning shard ${shard}, of which no data is left.`);
+    return;
+  }
+  discardUnfinished(directory);
+  const skip = settings.skipsArchive ? " SKIP_ARCHIVE=1" : "";
+  throw new LaunchError(
+    `no data is left of shard ${lost.join(", ")}. Nothing was changed.\n` +
+      ranges.map((range) => `The keys from ${range} would be lost.\n`).join("") +
+      "To give that data up and keep the other shards, run:\n\n" +
+      `  RECOVER=1${skip} ABANDON_SHARDS=${lost.join()} make run`,
+  );
 }
 
 /** Restores a sharded backup, all or nothing. @throws LaunchError */
@@ -216,9 +240,11 @@ export function finishRecovery({ settings, directory, print }: RecoveryParts): b
   if (!existsSync(committed)) return false;
   // Save the new cluster ID. That also syncs the directory, making the recovery durable.
   directory.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
-  for (const shard of [...directory.shardNumbers(), 0]) {
+  for (let shard = SHARDS_MAX - 1; shard >= 0; shard -= 1) {
     const built = shardDirectory(committed, shard);
     if (!existsSync(built)) continue;
+    // A lost shard's directory may be gone.
+    mkdirSync(shardDirectory(directory.path, shard), { recursive: true, mode: 0o700 });
     for (const node of directory.nodeIds(shard).map((id) => describeNode(settings, id, shard))) {
       const hasRun = readdirSync(node.directory).some((name) => name !== basename(node.configFile));
       if (hasRun) print(`The old directory of ${node.name} is kept in ${directory.setAside(node)}`);

@@ -183,6 +183,7 @@ export {
   type MoveRequest,
   type MoveStatus,
   moveRequestSchema,
+  type RangeLoss,
   type RecoverShardsRequest,
   recoverShardsRequestSchema,
   SHARD_RETAIN_MS_DEFAULT,

@@ -64,7 +64,7 @@ export const recoverShardsRequestSchema = jsonObject(
       minItems: 2,
       maxItems: 16,
       description:
-        "All shards, from 0 on. Each is the cluster in the shard map, or one salvaged from it",
+        "All shards, from 0 on. Each is the cluster in the shard map, or one built to replace it",
     }),
   },
   strict,
@@ -141,6 +141,18 @@ const move = jsonObject({
   cancelReason: text("Why the move was canceled. Empty unless it's `canceling` or `canceled`"),
 });
 
+/** A key range whose shard was lost and replaced. */
+export type RangeLoss = DocumentOf<typeof loss>;
+const loss = jsonObject({
+  ...boundFields,
+  lost: Type.Enum(["recentWrites", "someKeys", "allKeys"], {
+    description:
+      "`recentWrites`: the range was set back to an older copy, which may lack the latest " +
+      "writes. `someKeys`: only a move's partial copy was left, so keys may be missing or " +
+      "outdated. `allKeys`: the range was emptied",
+  }),
+});
+
 const hotspot = Type.Object({
   shard: Type.Integer({ minimum: 0 }),
   key: jsonKey,
@@ -168,6 +180,9 @@ export const shardsResponseSchema = jsonObject({
   ),
   move: nullable(move, "The running move"),
   lastMove: nullable(move, "The latest move that has ended"),
+  losses: Type.Array(loss, {
+    description: "The ranges that the latest recovery of shards has affected, in key order",
+  }),
   hotspots: Type.Array(hotspot, { description: "Keys so busy that they overload a shard" }),
 });
 

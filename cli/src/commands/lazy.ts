@@ -182,4 +182,14 @@ export function addShardsCommands(program: Command, streams: CliStreams): void {
     .command("cancel")
     .description("cancel the running move, unless its range has switched")
     .action(run("cancel"));
+  shards
+    .command("recover <shard=url...>")
+    .description("replace lost shards with the clusters that were built for them")
+    .option("--yes", "don't ask for confirmation")
+    .addHelpText(
+      "after",
+      "\nBuild each cluster with kv snapshot restore and --salvage, --replace or --abandon.\n" +
+        "\nExample:\n  kv shards recover 2=http://10.0.2.1:5000",
+    )
+    .action(run("recover"));
 }

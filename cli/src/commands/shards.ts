@@ -4,6 +4,8 @@ import type {
   KVStoreClient,
   MoveRequest,
   MoveStatus,
+  RangeLoss,
+  ShardAddress,
   ShardsResponse,
   ShardUsage,
 } from "@kvcluster/client";
@@ -16,11 +18,12 @@ import {
   formatBytes,
 } from "@kvcluster/client/health";
 import { KVClientError, pause, UnknownOutcomeError } from "@kvcluster/client/internal";
-import { type JsonKey, prefixEnd } from "@kvcluster/protocol";
+import { prefixEnd } from "@kvcluster/protocol";
 import { UsageError } from "../exit-codes.ts";
+import { lostRanges, spanOf } from "../key-ranges.ts";
 import { drawProgress, drawsProgress, withBar } from "../output/progress.ts";
 import { cut } from "../output/table.ts";
-import type { Session } from "../session.ts";
+import { createClient, type Session } from "../session.ts";
 import { assertNamed, parseMs, parseShard } from "../settings.ts";
 
 const POLL_MS = 300;
@@ -28,6 +31,11 @@ const POLL_MS = 300;
 const OUTAGE_MS_MAX = 120_000;
 const USAGE_HEAD = ["KEYS", "SIZE", "REQ/S"];
 const UNKNOWN_USAGE = ["-", "-", "-"];
+
+interface ShardsFlags {
+  readonly clear?: boolean;
+  readonly yes?: boolean;
+}
 
 function usageCells({ keys, bytes, requestsPerSecond }: ShardUsage): readonly string[] {
   return [String(keys), formatBytes(bytes), String(requestsPerSecond)];
@@ -37,6 +45,16 @@ function describeHints(prefixes: readonly string[]): string {
   return `hints: ${prefixes.map((one) => JSON.stringify(one)).join(", ") || "none"}`;
 }
 
+const LOSSES = {
+  recentWrites: "may have lost its latest writes",
+  someKeys: "has only a partial copy of its keys",
+  allKeys: "has lost all its keys",
+} as const;
+
+function describeLoss(loss: RangeLoss): string {
+  return `${describeRange(loss)} ${LOSSES[loss.lost]}`;
+}
+
 function notesOf(status: ShardsResponse): readonly string[] {
   const { prefixes, requested, move, lastMove } = status;
   return [
@@ -44,6 +62,7 @@ function notesOf(status: ShardsResponse): readonly string[] {
     `balancer: ${status.balance ? "on" : "off"}`,
     requested && `requested: ${describeRange(requested)}, for shard ${requested.shard}`,
     move ? `moving: ${describeMove(move)}` : lastMove && `last move: ${describeMove(lastMove)}`,
+    ...status.losses.map((loss) => `last recovery: ${describeLoss(loss)}`),
     ...status.hotspots.map((hotspot) => `${describeHotspot(hotspot)}.`),
   ].filter((line) => line !== null);
 }
@@ -85,7 +104,7 @@ export async function which(session: Session, [key = ""]: readonly string[]): Pr
 export async function hints(
   session: Session,
   given: readonly string[],
-  { clear = false }: { readonly clear?: boolean },
+  { clear = false }: ShardsFlags,
 ): Promise<void> {
   if (clear && given.length > 0) throw new UsageError("give either prefixes or --clear");
   const { prefixes } = await session.withClient(({ admin }) =>
@@ -100,18 +119,39 @@ export async function cancel(session: Session): Promise<void> {
   await session.print(status, move === null ? "no move is running now" : describeMove(move));
 }
 
-/** The bounds of a key range in hexadecimal, which sorts like the bytes. */
-interface Span {
-  readonly start: string;
-  readonly end: string;
+async function addressAt(session: Session, endpoints: string): Promise<ShardAddress> {
+  await using client = await createClient({ ...session.clientOptions, endpoints });
+  const { clusterId, members } = await client.cluster();
+  return { clusterId, members: members.map(({ name, peerAddress }) => ({ name, peerAddress })) };
 }
 
-const AFTER_ALL = "g";
-
-function spanOf({ start, end }: KeyBounds): Span {
-  const hex = ({ key, keyBase64 = "" }: JsonKey): string =>
-    (key === undefined ? Buffer.from(keyBase64, "base64") : Buffer.from(key)).toString("hex");
-  return { start: hex(start), end: end === null ? AFTER_ALL : hex(end) };
+/** Replaces lost shards, after the user has seen which ranges are affected. */
+export async function recover(
+  session: Session,
+  words: readonly string[],
+  { yes = false }: ShardsFlags,
+): Promise<void> {
+  const replacements = new Map<number, ShardAddress>();
+  for (const word of words) {
+    const [, shard, url] = /^(\d+)=(.+)$/.exec(word) ?? [];
+    if (shard === undefined || url === undefined)
+      throw new UsageError(`expected a shard and a URL, like 2=http://host:5000, got "${word}"`);
+    replacements.set(parseShard(shard), await addressAt(session, url));
+  }
+  const status = await session.withClient(({ admin }) => admin.shards());
+  const lost = [...replacements.keys()];
+  const unknown = lost.find((number) => number >= status.shards.length);
+  if (unknown !== undefined) throw new UsageError(`the store has no shard ${unknown}`);
+  const ranges = lostRanges(status, lost).map((range) => `  ${describeRange(range)}`);
+  const effect = "These ranges keep only what the new clusters have, which may be nothing:";
+  await session.note(ranges.length > 0 ? [effect, ...ranges].join("\n") : "No range is affected.");
+  if (!yes) await session.requireConfirmation(`Replace shard ${lost.join(", ")}?`);
+  const shards = status.shards.map(
+    ({ number, clusterId, members }) => replacements.get(number) ?? { clusterId, members },
+  );
+  const { losses } = await session.withClient(({ admin }) => admin.recoverShards({ shards }));
+  const lines = [`replaced shard ${lost.join(", ")}`, ...losses.map(describeLoss)];
+  await session.print({ losses }, lines.join("\n"));
 }
 
 /** Infers whether a range move is running, done or canceled from which shards own its keys. */

@@ -121,7 +121,9 @@ Restore options:
   --bump-revision <n>          how far the revision moves ahead (default: to the current time)
   --shards <name=address,...>  for a sharded backup: the node that each shard is restored on
   --salvage <data-dir>         instead of a file: a stopped member, with its whole log
-  --archive <url>              with --salvage: the cluster's archive (default: backup.url)
+  --replace <cluster-id>       rebuild only this lost shard, from the file or else the archive
+  --abandon <cluster-id>       instead of a file: build an empty shard to replace this lost one
+  --archive <url>              with --salvage or --replace: the archive (default: backup.url)
   --skip-archive               with --salvage: use only the member's data`;
 
 export function addSnapshotCommands(program: Command, streams: CliStreams): void {

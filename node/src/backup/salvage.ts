@@ -1,7 +1,8 @@
 /**
  * Writes the data of a stopped member, or of one for each shard, to a backup file. The archive
- * takes a member's place where it's ahead. All work happens in a temporary directory beside the
- * file, which gets its name after it was synced and read back.
+ * takes a member's place where it's ahead. Without an archive, a missing shard is written empty.
+ * All work happens in a temporary directory beside the file, which gets its name after it was
+ * synced and read back.
  */
 import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { rename } from "node:fs/promises";
@@ -11,7 +12,8 @@ import { syncDirectory } from "../crypto/index.ts";
 import { firstShardState, isSharded, newestMap, type ShardState } from "../kv/index.ts";
 import { nextChunk, type SnapshotSource } from "../replica/index.ts";
 import { encodeBackup, encodeShardedBackup } from "../service/index.ts";
-import type { Salvaged, StoppedMember } from "../storage/index.ts";
+import type { Salvaged, SalvageSource, StoppedMember } from "../storage/index.ts";
+import { abandonedShard, type LostShard } from "./restore/lost-shard.ts";
 import { NewestData, type RecoveryArchive } from "./restore/recovery.ts";
 import { exportState, summaryOf } from "./restore/salvaged-state.ts";
 
@@ -27,7 +29,13 @@ interface Survivor {
 
 interface Salvage {
   readonly bytes: AsyncIterable<Uint8Array>;
-  readonly found: Salvaged | { readonly members: Readonly<Record<number, Salvaged>> };
+  readonly found:
+    | Salvaged
+    | {
+        readonly members: Readonly<Record<number, Salvaged>>;
+        /** The shards of which nothing is left. The backup's `incompleteRanges` has their keys. */
+        readonly abandonedShards: readonly number[];
+      };
 }
 
 /** Encodes recovered shards as a backup. @throws Error unless they're all shards of one store */
@@ -63,17 +71,36 @@ function encode(survivors: readonly Survivor[]): Salvage {
     },
   );
   const members = Object.fromEntries(shards.map(({ found }, shard) => [shard, found]));
-  return { bytes, found: { members } };
+  const abandonedShards = shards.flatMap(({ found }, at) => (found.source === "none" ? at : []));
+  return { bytes, found: { members, abandonedShards } };
 }
 
-/** Returns the cluster ID of a shard for which no surviving member's data was given. */
-function missingShard(survivors: readonly Survivor[]): string | undefined {
+/** Returns a shard for which no surviving member's data was given. */
+function missingShard(survivors: readonly Survivor[]): LostShard | undefined {
   const maps = survivors.flatMap(
     ({ sharding }) => (isSharded(sharding) ? sharding?.map : []) ?? [],
   );
   if (maps.length === 0) return undefined;
   const ids = survivors.map(({ identity }) => identity.clusterId);
-  return newestMap(maps).shards.find(({ clusterId }) => !ids.includes(clusterId))?.clusterId;
+  return newestMap(maps)
+    .shards.map(({ clusterId }, shard) => ({ shard, clusterId }))
+    .find(({ clusterId }) => !ids.includes(clusterId));
+}
+
+/** Returns the data of the next shard to export, or null if all have been. */
+function nextShard(
+  { members, archive }: SalvageRequest,
+  opened: readonly Survivor[],
+): { readonly identity: Survivor["identity"]; readonly data: SalvageSource } | null {
+  const member = members[opened.length];
+  if (member !== undefined)
+    return { identity: member.identity, data: new NewestData(member, archive) };
+  const lost = missingShard(opened);
+  if (lost === undefined) return null;
+  const { clusterId } = lost;
+  return typeof archive === "string"
+    ? { identity: { clusterId, name: "none" }, data: abandonedShard(lost) }
+    : { identity: { clusterId, name: "archive" }, data: new NewestData(clusterId, archive) };
 }
 
 export interface SalvageRequest {
@@ -83,16 +110,14 @@ export interface SalvageRequest {
 
 /** Exports each shard's state, and keeps the exports open until `use` returns. */
 function exportAll<T>(
-  { members, archive, scratch }: SalvageRequest & { readonly scratch: string },
+  { scratch, ...request }: SalvageRequest & { readonly scratch: string },
   use: (survivors: readonly Survivor[]) => Promise<T>,
 ): Promise<T> {
   const open = (opened: readonly Survivor[]): Promise<T> => {
-    const next =
-      members[opened.length] ?? (typeof archive === "string" ? undefined : missingShard(opened));
-    if (next === undefined) return use(opened);
-    const identity =
-      typeof next === "string" ? { clusterId: next, name: "archive" } : next.identity;
-    return new NewestData(next, archive).salvage(`${scratch}/${opened.length}`, (engine, found) => {
+    const next = nextShard(request, opened);
+    if (next === null) return use(opened);
+    const { identity, data } = next;
+    return data.salvage(`${scratch}/${opened.length}`, (engine, found) => {
       const { sharding, demotedAt } = summaryOf(engine).settings;
       const source = exportState(engine);
       const isDemoted = demotedAt !== undefined;

@@ -6,8 +6,10 @@
  *   verify FILE --key-ring RING [--key-service SOCKET]
  *   wrap RING --key-service SOCKET
  *   salvage DATA_DIR FILE|--dry-run [--result-file FILE]
- *   salvage DATA_DIR... FILE     with one member of each shard
+ *   salvage DATA_DIR... FILE     with one member of each shard that has any left
  *   restore-snapshot FILE|URL|--salvage DATA_DIR [flags] [settings of the node, as for main.ts]
+ *     --replace CLUSTER_ID       rebuild only this lost shard, from the backup or else the archive
+ *     --abandon CLUSTER_ID       instead of a backup: build an empty shard to replace this one
  *     --bump-revision N          how far the revision moves ahead; default: to the current time
  *     --shards NAME=ADDRESS,...  for a sharded backup: the node that each shard is restored on
  *     --restore-time TIME        with --shards: the current time, the same for all shards
@@ -36,16 +38,19 @@ import {
   ValueCipher,
   wrapKeyRing,
 } from "../crypto/index.ts";
+import { SHARDS_MAX } from "../kv/index.ts";
 import {
   inspectDataDirectory,
   KEY_USE_FILE,
   openDataDir,
+  type SalvageSource,
   StoppedMember,
   StorageError,
 } from "../storage/index.ts";
 import { download, isWebAddress } from "./download.ts";
 import { keyAccess } from "./key-service.ts";
 import { type BackupSummary, scanBackup } from "./restore/backup-reader.ts";
+import { abandonedShard, backedUpShard } from "./restore/lost-shard.ts";
 import { NewestData, type RecoveryArchive } from "./restore/recovery.ts";
 import { openRecoveryArchive } from "./restore/recovery-archive.ts";
 import { restoreMember, type StateSource } from "./restore/restore-member.ts";
@@ -67,6 +72,8 @@ const options = {
   "dry-run": flag,
   // Flags of `restore-snapshot`.
   salvage: text,
+  replace: text,
+  abandon: text,
   "bump-revision": text,
   shards: text,
   "restore-time": text,
@@ -231,25 +238,60 @@ async function salvage(call: Call): Promise<object> {
   return await open([]);
 }
 
+const ARCHIVE_FLAGS = ["archive", "skip-archive", "key-ring", "recovery-key", "key-service"];
+
+/** Checks that the flags name one source of data. @param backup empty if none is named */
+function checkSource(flags: Call["flags"], backup: string): void {
+  const [mode, other] = ["salvage", "replace", "abandon"].filter((name) => name in flags);
+  if (other) throw new UsageError(`use only one of --${mode} and --${other}`);
+  if (mode === undefined && backup === "")
+    throw new UsageError("name a backup file first, or a data directory with --salvage");
+  const clusterId = flags.replace ?? flags.abandon;
+  if (clusterId !== undefined && !/^[0-9a-f]{32}$/.test(clusterId))
+    throw new UsageError(`--${mode} takes the lost shard's cluster ID, not ${clusterId}`);
+  const shared = ["shards", "restore-time"].find((name) => mode !== undefined && name in flags);
+  if (shared) throw new UsageError(`--${shared} is not for --${mode}`);
+  const readsArchive = backup === "" && mode !== "abandon";
+  const unused = ARCHIVE_FLAGS.find((name) => !readsArchive && name in flags);
+  if (unused)
+    throw new UsageError(`--${unused} is only for --salvage, or --replace without a file`);
+}
+
 /** Checks the arguments of a restore, and loads the node's settings. */
 function readRestore({ flags, rest }: Call) {
   const { salvage: survivor, "bump-revision": givenBump } = flags;
-  const [backup = "", ...settings] = survivor === undefined ? rest : ["", ...rest];
-  if (survivor === undefined && (backup === "" || backup.startsWith("--")))
-    throw new UsageError("name a backup file first, or a data directory with --salvage");
-  const unused = survivor
-    ? (["shards", "restore-time"] as const)
-    : (["archive", "skip-archive", "key-ring", "recovery-key", "key-service"] as const);
-  const wrong = unused.find((name) => name in flags);
-  if (wrong) throw new UsageError(`--${wrong} is ${survivor ? "not" : "only"} for --salvage`);
+  const hasFile = (survivor ?? flags.abandon) === undefined && rest[0]?.startsWith("--") === false;
+  const [backup = "", ...settings] = hasFile ? rest : ["", ...rest];
+  checkSource(flags, backup);
   const bump = givenBump === undefined ? null : Number(givenBump);
   if (bump !== null && !(Number.isSafeInteger(bump) && bump > 0))
     throw new UsageError(`--bump-revision must be a whole number above 0, not ${givenBump}`);
   const config = loadConfig({ argv: settings, env: process.env, readFile: readText });
-  const choice = survivor ? null : readShardChoice(flags, config, Date.now());
+  const lostId = flags.replace ?? flags.abandon;
+  if (lostId !== undefined && config.sharding.shard < 0)
+    throw new UsageError("replacing a shard needs the setting sharding.shard");
+  const choice = (survivor ?? lostId) ? null : readShardChoice(flags, config, Date.now());
   if (typeof choice === "string") throw new UsageError(choice);
   if (survivor) assertOutside(survivor, [config.dataDir, flags["result-file"]]);
   return { backup, bump, config, choice };
+}
+
+/** Opens the data for a shard without a survivor. @param backup empty to use the archive */
+async function openLostShard(
+  call: Call,
+  backup: string,
+  node: { readonly config: Config; readonly ring: KeyRing },
+): Promise<SalvageSource> {
+  const { abandon, replace = "", "authorization-file": authorizationFile } = call.flags;
+  const lost = { shard: node.config.sharding.shard, clusterId: abandon ?? replace };
+  if (abandon !== undefined) return abandonedShard(lost);
+  if (backup !== "") {
+    const bytes = await openBackup(backup, node.config, { authorizationFile, shards: SHARDS_MAX });
+    return backedUpShard(bytes, lost);
+  }
+  const archive = await openArchive(call, node);
+  if (typeof archive !== "string") return new NewestData(lost.clusterId, archive);
+  throw new UsageError("--replace needs a backup file or an archive");
 }
 
 async function restore(call: Call): Promise<object> {
@@ -276,6 +318,10 @@ async function restore(call: Call): Promise<object> {
         const archive = await openArchive(call, { config, ring });
         return await restoreFrom({ type: "member", member: new NewestData(member, archive) });
       });
+    }
+    if ((flags.replace ?? flags.abandon) !== undefined) {
+      const member = await openLostShard(call, backup, { config, ring });
+      return await restoreFrom({ type: "member", member });
     }
     const bytes = await openBackup(backup, config, {
       authorizationFile: flags["authorization-file"],

@@ -149,6 +149,7 @@ export {
   isParticipant,
   isSharded,
   isVisibleEvent,
+  NO_MAP,
   owns,
   readCeiling,
   SHARDS_MAX,
@@ -176,11 +177,18 @@ export {
 } from "./shard/intervals.ts";
 export { KEY_ORDER_SUB, ledgerOf, needsStamp, participantOf, unstamped } from "./shard/ledger.ts";
 export { partitionOf } from "./shard/partitions.ts";
-export { fingerprintOf, newestMap, type RestoredShards, restoreShards } from "./shard/restore.ts";
+export {
+  fingerprintOf,
+  firstLosses,
+  newestMap,
+  type RestoredShards,
+  restoreShards,
+} from "./shard/restore.ts";
 export type {
   CopyCursor,
   Incoming,
   Interval,
+  Loss,
   Move,
   PastTenure,
   ShardEntry,

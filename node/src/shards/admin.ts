@@ -12,7 +12,7 @@ import {
   type ShardMap,
   toBound,
 } from "../kv/index.ts";
-import { type Deadline, ReplicaError, sleep, tolerate } from "../replica/index.ts";
+import { announcementOf, type Deadline, ReplicaError, sleep, tolerate } from "../replica/index.ts";
 import { hasSpaceFor, RANGES_MAX } from "./balancing/balancer.ts";
 import { BOUND_LENGTH_MAX } from "./balancing/census.ts";
 import { sizeIn, survey } from "./balancing/survey.ts";
@@ -44,6 +44,12 @@ function invalid(detail: string): ReplicaError {
 
 function conflict(detail: string): ReplicaError {
   return new ReplicaError("SHARDING_CONFLICT", detail);
+}
+
+function otherKey(shard: number): ReplicaError {
+  return conflict(
+    `shard ${shard} has another active encryption key: all shards need the same key ring`,
+  );
 }
 
 function quote(prefix: string): string {
@@ -141,6 +147,8 @@ export class ShardAdmin {
    */
   async recover(addresses: readonly Address[], deadlineMs: number): Promise<void> {
     checkNames(addresses);
+    if (this.#topology.shards.length === 0)
+      throw conflict("this node doesn't know the store: send the request to another shard");
     const { runtime } = this.#options;
     const deadline = this.#topology.deadline(deadlineMs);
     const connections = addresses.map((address, number) => this.#connect(address, number));
@@ -189,7 +197,7 @@ export class ShardAdmin {
     const alive = former.find((one) => plan.replaced.includes(one.number) && one.leader !== null);
     if (alive !== undefined)
       throw conflict(`shard ${alive.number} still has a leader: stop its nodes`);
-    // Log the key ranges that may have lost keys now, because the shard reset erases the evidence.
+    for (const shard of shards) if (stateOf(shard).map.version === 0) this.#checkEmpty(shard);
     for (const { start, end } of plan.incomplete) {
       const range = { start: quote(start), end: quote(end) };
       this.#options.log.warn(
@@ -201,6 +209,16 @@ export class ShardAdmin {
       if ((await shards[shard]?.step(step, deadline))?.type === "failed") break;
     }
     return false;
+  }
+
+  /** Checks the empty cluster that replaces an abandoned shard, as it has none of its settings. */
+  #checkEmpty({ number, report }: ShardClient): void {
+    const { driver, keys } = this.#options;
+    const { state } = driver().status();
+    if (state.settings.demotedAt !== undefined)
+      throw conflict("a demoted store can't abandon a shard, as the new one would accept writes");
+    if (report && !isSameKey(report.announcement.activeKey, announcementOf(keys, state).activeKey))
+      throw otherKey(number);
   }
 
   async #checkTarget(interval: Interval, to: number): Promise<void> {
@@ -255,20 +273,18 @@ export class ShardAdmin {
     const { shard, close } = this.#connect(entry, number);
     try {
       await this.#checkMembers(shard, deadline);
-      if (
-        !isSameKey(shard.report?.announcement.activeKey ?? null, home.report?.sealingKey ?? null)
-      ) {
-        throw conflict(
-          `shard ${number} has another active encryption key: all shards need the same key ring`,
-        );
-      }
+      if (!isSameKey(shard.report?.announcement.activeKey ?? null, home.report?.sealingKey ?? null))
+        throw otherKey(number);
       await this.#awaitFullBackup(shard, deadline);
       await shard.step({ type: "configure", shard: number, map }, deadline);
       const state = stateOf(shard);
       if (
         state.shard === number &&
         state.map.shards[0]?.clusterId === home.clusterId &&
-        !state.owned.some(hasKeys)
+        !state.owned.some(hasKeys) &&
+        // An abandoned shard that has returned may hold the copies of a move.
+        state.incoming === null &&
+        state.garbage.length === 0
       )
         return;
       throw conflict(

@@ -1,6 +1,7 @@
 /**
  * Replaces shards that have lost their quorum with salvaged clusters, while the other shards keep
- * serving (docs/internals/sharding.md).
+ * serving (docs/internals/sharding.md). A shard without a survivor is replaced in the same way, by
+ * a cluster that was built from the archive, from a backup, or empty.
  *
  * A salvaged cluster serves none of its keys until the shard map names it. Its survivor may have
  * missed moves, so every shard's ranges are first reset to give each key one owner. Each reset and
@@ -8,7 +9,9 @@
  */
 import {
   fingerprintOf,
+  firstLosses,
   type Interval,
+  type Loss,
   newestMap,
   restoreShards,
   type ShardEntry,
@@ -59,11 +62,14 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const replaced = shards.filter((one) => isReplacement(before, one)).map(({ number }) => number);
   if (replaced.length === 0) return { replaced, steps: [], incomplete: [] };
   const intact = shards.filter(({ number }) => !replaced.includes(number));
-  const { states, incomplete } = restoreShards(
+  const { states, incomplete, losses } = restoreShards(
     shards.map(({ state }) => state),
     intact.map(({ number }) => number),
+    replaced[0],
   );
-  const restored = states[0]?.map ?? before;
+  const lostIds = replaced.map((number) => before.shards[number]?.clusterId).join();
+  const recovery = { replaced: lostIds, losses: withRecorded(losses, candidates, lostIds) };
+  const restored = { ...(states[0]?.map ?? before), recovery };
   const gap = replaced.includes(0) ? VERSION_GAP : 1;
   const version = Math.ceil(restored.version / gap) * gap;
   // Reset the surviving shards first, because only their key ranges can still change. Reset a
@@ -88,6 +94,20 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const next = { ...restored, shards: entries, version: version + 1 };
   const publish = { shard: 0, step: { type: "configure", shard: 0, map: next } } as const;
   return { replaced, steps: [...resets, publish], incomplete };
+}
+
+/** Adds the losses that an interrupted attempt has recorded, as its resets erased the evidence. */
+function withRecorded(
+  losses: readonly Loss[],
+  candidates: readonly Candidate[],
+  replaced: string,
+): readonly Loss[] {
+  const recorded = candidates.flatMap(({ state: { map } }) =>
+    map.recovery?.replaced === replaced ? map.recovery.losses : [],
+  );
+  const all = [...losses, ...recorded];
+  const worstFirst = ["allKeys", "someKeys", "recentWrites"];
+  return firstLosses(worstFirst.flatMap((kind) => all.filter(({ lost }) => lost === kind)));
 }
 
 /** Reports whether a new cluster was rebuilt from a shard's data, and is to replace that shard. */

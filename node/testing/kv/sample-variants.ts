@@ -62,6 +62,13 @@ const map: ShardMap = {
   move,
   cancelReason: "r",
   last: { move, cancelReason: "l" },
+  recovery: {
+    replaced: "c",
+    losses: (["recentWrites", "someKeys", "allKeys"] as const).map((lost) => ({
+      ...interval,
+      lost,
+    })),
+  },
 };
 const batch = {
   cursor: { key: "k", revision: 1, sub: 2, record: 3, isCaughtUp: true },

@@ -26,6 +26,7 @@ const MAP: Omit<ShardMap, "shards"> = {
   move: null,
   cancelReason: "",
   last: null,
+  recovery: null,
 };
 
 export class ShardMachine {

@@ -87,7 +87,7 @@ export class SimShardMap {
     const usage = { keys: 1, bytes: 1, requestsPerSecond: 0 };
     return {
       ...map,
-      ...{ requested: null, hotspots: [], move: null, lastMove: null },
+      ...{ requested: null, hotspots: [], losses: [], move: null, lastMove: null },
       confirmed: isSetUp && !isStale && this.#isUp(0),
       settled: entries.every(({ phase }) => phase === "active"),
       shards: entries.map(({ emptySince: _, ...entry }, number) => ({

@@ -88,3 +88,22 @@ test("a shard that lost all its data is restored from the backup archive, withou
   await after.admin.promoteCluster({ force: true });
   await verifyAndStop(recovered);
 });
+
+test("a shard whose directory is gone is abandoned only if the user names it, and the other keeps its keys", async () => {
+  const data = makeDirectory();
+  const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
+  const first = run({ ...env, SHARDS: "2" });
+  await using client = await connect(first);
+  await fill(client);
+  assert.equal(await first.interrupt(), 0, first.output);
+
+  rmSync(join(data, "shard-1"), { recursive: true });
+  const stopped = run({ ...env, RECOVER: "1" });
+  await stopped.ended();
+  assert.match(stopped.output, /keys from .* would be lost.*RECOVER=1 ABANDON_SHARDS=1 make/s);
+  const recovered = run({ ...env, RECOVER: "1", ABANDON_SHARDS: "1" });
+  await using after = await connect(recovered);
+  assert.deepEqual(await Array.fromAsync(after.list({}), (entry) => entry.keyText()), ["a/key"]);
+  await fill(after);
+  await verifyAndStop(recovered);
+});

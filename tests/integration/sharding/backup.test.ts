@@ -180,7 +180,7 @@ scenario(
 );
 
 scenario(
-  "a backup from stopped nodes' disks needs every shard, and takes a range found on two shards from only one",
+  "a backup from stopped nodes' disks needs shard 0, and takes a range found on two shards from only one",
   async () => {
     const [home = assert.fail(), other = assert.fail()] = store.nodes;
     await http("/v1/kv/b/expiring?ttl=5000", { method: "PUT" });
@@ -194,8 +194,9 @@ scenario(
     saved = saved.filter((key) => key !== "m/large");
     await home.kill();
     rmSync(file);
-    await assert.rejects(tool("salvage", home.dataDir, file), /shard 1 .* is missing/);
+    await assert.rejects(tool("salvage", outdated, file), /shard 0 can't be abandoned/);
     assert.ok(!existsSync(file));
+    assert.deepEqual((await tool("salvage", home.dataDir, file))["abandonedShards"], [1]);
     const { pointInTime, incompleteRanges } = await tool("salvage", outdated, home.dataDir, file);
     assert.deepEqual([pointInTime, incompleteRanges], [false, []]);
     await restore(2);

@@ -29,10 +29,29 @@ export async function salvage(store: ShardedStore, shard: number): Promise<void>
   await node.destroy();
   if (existsSync(survivor)) rmSync(node.dataDir, { recursive: true, force: true });
   else renameSync(node.dataDir, survivor);
-  const tool = programOf("node/src/bin/backup-tool.ts");
-  const words = [tool, "restore-snapshot", "--salvage", survivor, "--config", node.configFile];
-  await promisify(execFile)(process.execPath, words, { env: {} });
+  await rebuild(store, shard, ["--salvage", survivor]);
   rmSync(survivor, { recursive: true });
+}
+
+/** Deletes all data of a shard. @returns the ID of its cluster */
+export async function lose(store: ShardedStore, shard: number): Promise<string> {
+  const { clusterId } = await store.addressOf(shard);
+  const node = nodeOf(store, shard);
+  await node.destroy();
+  rmSync(node.dataDir, { recursive: true, force: true });
+  return clusterId;
+}
+
+/** Builds a lost shard's replacement with these arguments of the backup tool, and starts it. */
+export async function rebuild(
+  store: ShardedStore,
+  shard: number,
+  source: readonly string[],
+): Promise<void> {
+  const node = nodeOf(store, shard);
+  const tool = programOf("node/src/bin/backup-tool.ts");
+  const words = [tool, "restore-snapshot", ...source, "--config", node.configFile];
+  await promisify(execFile)(process.execPath, words, { env: {} });
   await store.shard(shard).start(node);
 }
 

@@ -52,7 +52,7 @@ export interface BackupSummary {
   readonly keysPerShard?: readonly number[];
   /** False for a salvaged backup, whose shards were captured at different times. */
   readonly pointInTime?: boolean;
-  /** Key ranges that were moving between shards, so any of their keys may be missing or stale. */
+  /** Key ranges that no salvaged shard has in full, so any key may be missing or stale. */
   readonly incompleteRanges?: readonly string[];
 }
 

@@ -15,6 +15,7 @@ import type {
   CopyCursor,
   Frozen,
   Interval,
+  Loss,
   Move,
   ShardMap,
   ShardMember,
@@ -57,6 +58,8 @@ const move = struct<Move>({
 });
 export const moveFormat: Format<Move> = move;
 
+const loss = struct<Loss>({ ...interval, lost: oneOf(["recentWrites", "someKeys", "allKeys"]) });
+
 const map = struct<ShardMap>({
   version: u64,
   shards: list(
@@ -73,6 +76,10 @@ const map = struct<ShardMap>({
   move: or(move, null),
   cancelReason: text,
   last: or(struct<NonNullable<ShardMap["last"]>>({ move, cancelReason: text }), null),
+  recovery: or(
+    struct<NonNullable<ShardMap["recovery"]>>({ replaced: text, losses: list(loss) }),
+    null,
+  ),
 });
 
 export const shardStateFormat: Format<ShardState> = struct({

@@ -7,6 +7,19 @@ import type { Interval, ShardMap, ShardState } from "./types.ts";
 
 export const SHARDS_MAX = 16;
 
+export const NO_MAP: ShardMap = {
+  version: 0,
+  shards: [],
+  prefixes: [],
+  balances: true,
+  retainMs: 0,
+  goal: null,
+  move: null,
+  cancelReason: "",
+  last: null,
+  recovery: null,
+};
+
 /** Returns the state of a shard that joins a store. Shard 0 starts with all keys. */
 export function firstShardState(shard: number, map: ShardMap): ShardState {
   return {

@@ -4,22 +4,26 @@
  */
 import { firstShardState } from "./fence.ts";
 import { ALL_KEYS, byStart, clip, encloses, subtract } from "./intervals.ts";
-import type { Interval, ShardMap, ShardState, Tenure } from "./types.ts";
+import type { Interval, Loss, ShardMap, ShardState, Tenure } from "./types.ts";
 
 export interface RestoredShards {
   /** Each shard's sharding state after a restore. Its member addresses aren't updated yet. */
   readonly states: readonly ShardState[];
   /** Key ranges that no restored shard has in full. Only a recovery from quorum loss has any. */
   readonly incomplete: readonly Interval[];
+  /** The key ranges that no intact shard owns, and what is left of each. */
+  readonly losses: readonly Loss[];
 }
 
 /**
  * Computes which shard owns which keys after a restore. @param states of all shards, by number
  * @param intact the shards that have lost nothing and still serve, so they keep what they own
+ * @param heir the shard that gets the key ranges of which no shard has a copy
  */
 export function restoreShards(
   states: readonly ShardState[],
   intact: readonly number[] = [],
+  heir = 0,
 ): RestoredShards {
   const tenures: Tenure[] = [];
   let unowned: readonly Interval[] = [ALL_KEYS];
@@ -36,14 +40,23 @@ export function restoreShards(
   });
   for (const { shard, start, end } of kept.sort((one, other) => other.since - one.since))
     assign(shard, { start, end });
+  const orphaned = unowned;
   // Give each unowned key range to the shard whose complete copy of it is the newest.
   const copies = states.flatMap(completeCopies).sort((one, other) => other.since - one.since);
   for (const copy of copies) assign(copy.shard, copy, copy.restsUntilMs);
   const incomplete = unowned;
   for (const { shard, incoming } of states) if (incoming !== null) assign(shard, incoming.move);
-  assign(0, ALL_KEYS);
+  // The heir keeps the records that it hasn't purged yet.
+  for (const range of states[heir]?.garbage ?? []) assign(heir, range);
+  const empty = unowned;
+  assign(heir, ALL_KEYS);
+  const losses = firstLosses([
+    ...empty.map((range) => ({ ...range, lost: "allKeys" as const })),
+    ...incomplete.map((range) => ({ ...range, lost: "someKeys" as const })),
+    ...orphaned.map((range) => ({ ...range, lost: "recentWrites" as const })),
+  ]);
   tenures.sort(byStart);
-  const idle = { goal: null, move: null, cancelReason: "", last: null };
+  const idle = { goal: null, move: null, cancelReason: "", last: null, recovery: null };
   const map = { ...newestMap(states.map((state) => state.map)), ...idle };
   const restore = (state: ShardState): ShardState => {
     const { shard, splitAt, regroupedAt } = state;
@@ -51,7 +64,14 @@ export function restoreShards(
     const garbage = owned.reduce(subtract, storedRanges(state));
     return { ...firstShardState(shard, map), owned, garbage, splitAt, regroupedAt };
   };
-  return { states: states.map(restore), incomplete };
+  return { states: states.map(restore), incomplete, losses };
+}
+
+/** Sorts losses and makes them disjoint. Where they overlap, the earlier one in the list counts. */
+export function firstLosses(losses: readonly Loss[]): readonly Loss[] {
+  const disjoint: Loss[] = [];
+  for (const loss of losses) disjoint.push(...disjoint.reduce<readonly Loss[]>(subtract, [loss]));
+  return disjoint.sort(byStart);
 }
 
 /** Returns a fingerprint of all the shard state that `restoreShards` depends on. */

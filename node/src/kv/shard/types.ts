@@ -102,6 +102,14 @@ export interface ShardMap {
   readonly cancelReason: string;
   /** The latest move that has ended, and why it was canceled; empty if it wasn't. */
   readonly last: { readonly move: Move; readonly cancelReason: string } | null;
+  /** The latest recovery of shards: the IDs of the replaced clusters, and what they took along. */
+  readonly recovery: { readonly replaced: string; readonly losses: readonly Loss[] } | null;
+}
+
+/** A key range whose owner was lost. */
+export interface Loss extends Interval {
+  /** What is gone: the writes after an older copy, the rest of a partial copy, or everything. */
+  readonly lost: "recentWrites" | "someKeys" | "allKeys";
 }
 
 /** A range that rejects writes during the last step of its move. */

@@ -85,6 +85,7 @@ export class Sharding {
       requested: map.goal && { ...toBounds(map.goal), shard: map.goal.to },
       move,
       lastMove: map.last && describeEnded(map.last.move, map.last.cancelReason),
+      losses: (map.recovery?.losses ?? []).map((one) => ({ ...toBounds(one), lost: one.lost })),
       hotspots: hotspots.map(({ shard, key }) => ({ shard, key: keyToJson(fromBound(key)) })),
     };
   }
@@ -178,6 +179,7 @@ export class Sharding {
       requested: null,
       move: null,
       lastMove: null,
+      losses: [],
       hotspots: [],
     };
   }

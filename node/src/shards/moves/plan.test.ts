@@ -24,6 +24,7 @@ const map: ShardMap = {
   move,
   cancelReason: "",
   last: null,
+  recovery: null,
 };
 const oldMap: ShardMap = { ...map, version: 2, shards: map.shards.slice(0, 2), move: null };
 

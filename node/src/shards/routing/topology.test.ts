@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { firstShardState, type ShardState } from "../../kv/index.ts";
-import { NO_MAP, removalFloor } from "./topology.ts";
+import { firstShardState, NO_MAP, type ShardState } from "../../kv/index.ts";
+import { removalFloor } from "./topology.ts";
 
 /** Returns a shard state with this map version. @param clusters one letter for each shard */
 function stateWith(version: number, clusters: string, floor: number): ShardState {

@@ -10,6 +10,7 @@ import {
   firstShardState,
   hasKey,
   type Interval,
+  NO_MAP,
   overlaps,
   type ShardEntry,
   type ShardMap,
@@ -31,17 +32,6 @@ export interface Piece extends Interval {
 /** A set of shards: bit n is shard n. */
 export type ShardSet = number;
 
-export const NO_MAP: ShardMap = {
-  version: 0,
-  shards: [],
-  prefixes: [],
-  balances: true,
-  retainMs: 0,
-  goal: null,
-  move: null,
-  cancelReason: "",
-  last: null,
-};
 const FIRST_STATES = { home: firstShardState(0, NO_MAP), other: firstShardState(1, NO_MAP) };
 /** How long a shard must be unreachable from only this node before it counts as cut off. */
 const CUT_OFF_MS = 6000;

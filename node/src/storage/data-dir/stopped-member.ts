@@ -58,8 +58,8 @@ export interface SalvagedState extends MemberSummary {
 
 /** Describes the data that a recovery starts from. Member fields are absent if none survived. */
 export interface Salvaged extends Partial<SalvagedState> {
-  /** Whether the data came from the stopped member or the backup archive, whichever was newer. */
-  readonly source?: "member" | "archive";
+  /** Where the data came from. An abandoned shard has "none". */
+  readonly source?: "member" | "archive" | "backup" | "none";
   readonly reason?: string;
   /** The new cluster begins at this revision or later. */
   readonly firstRevision?: number;
