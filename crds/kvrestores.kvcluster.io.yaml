@@ -67,7 +67,8 @@ spec:
                 salvage:
                   type: object
                   description: Rebuilds the store from the most advanced member that still has its volume, or from the
-                    archive if that is ahead.
+                    archive if that is ahead. A shard without such a member is rebuilt from the
+                    archive.
                   properties:
                     clusterId:
                       type: string
@@ -91,6 +92,11 @@ spec:
                       type: boolean
                       description: Don't read the archive of `spec.backup`. Writes that only it has are lost. Can be
                         changed while the recovery runs.
+                      default: false
+                    abandon:
+                      type: boolean
+                      description: If no member of a shard has data, and no archive is read, replace the shard with an
+                        empty one. **All its keys are lost.** Shard 0 can't be abandoned.
                       default: false
                   required:
                     - clusterId
@@ -218,11 +224,12 @@ spec:
                   description: Where the new cluster's data came from.
                   properties:
                     source:
-                      description: "`Member` is the one in `status.source`."
+                      description: "`Member` is the one in `status.source`. `None`: the shard is abandoned."
                       type: string
                       enum:
                         - Member
                         - Archive
+                        - None
                     reason:
                       type: string
                       description: How the two compare.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 2d4512ebb8259cc7f2213cdbe799ba9d
+# chart e1de5e212ba804e9b53a9c2c55e0e882
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -6,10 +6,17 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
+import { lostRanges } from "../key-ranges.ts";
 import { toYaml } from "../output/yaml.ts";
 import { actionOf, createClient, Session } from "../session.ts";
 import { parseDuration, type ReachedCluster } from "../settings.ts";
-import { connectToPods, type FoundCluster, findCluster, type PluginParts } from "./connect.ts";
+import {
+  connectToPods,
+  entryPods,
+  type FoundCluster,
+  findCluster,
+  type PluginParts,
+} from "./connect.ts";
 import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
 import { getCluster, getStore, type KVCluster, type Shard } from "./kvcluster.ts";
 
@@ -19,6 +26,7 @@ const RESOURCE = "kvrestores.kvcluster.io";
 interface RecoverFlags {
   readonly skip?: string;
   readonly skipArchive?: boolean;
+  readonly abandon?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   /** How long to wait for the recovery, or false for `--no-wait`. */
@@ -43,6 +51,7 @@ interface Restore {
   readonly cluster: string;
   readonly skipMembers: readonly string[];
   readonly skipArchive: boolean;
+  readonly abandon: boolean;
   readonly phase: string;
   readonly message: string;
   readonly isStalled: boolean;
@@ -58,6 +67,7 @@ function decodeRestore(document: unknown): Restore {
     cluster: String(spec.cluster),
     skipMembers: spec.salvage?.skipMembers ?? [],
     skipArchive: spec.salvage?.skipArchive === true,
+    abandon: spec.salvage?.abandon === true,
     phase: String(status.phase ?? "Pending"),
     message: String(stalled.message ?? "waiting for the operator"),
     // Ignore the Stalled condition if the operator hasn't yet seen the latest edit of the spec.
@@ -121,6 +131,8 @@ interface Surroundings {
   readonly otherShards?: readonly Shard[];
   /** Whether the recovery reads or skips the archive. Omitted if the store has no archive. */
   readonly archive?: "read" | "skipped" | undefined;
+  /** Whether the user gives up the shard's keys if nothing is left of them. */
+  readonly abandons?: boolean;
 }
 
 /**
@@ -130,7 +142,7 @@ interface Surroundings {
 export function describeRecovery(
   members: readonly MemberReport[],
   skipped: readonly string[],
-  { otherShards = [], archive }: Surroundings = {},
+  { otherShards = [], archive, abandons = false }: Surroundings = {},
 ): readonly string[] {
   const voters = members.filter(({ isVoter }) => isVoter);
   const responding = voters.filter(({ state }) => state === "intact").length;
@@ -144,11 +156,8 @@ export function describeRecovery(
   const [best] = used
     .filter((member) => member.state === "intact")
     .sort(({ node: a }, { node: b }) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
-  if (best === undefined && unknown.length === 0) {
-    throw new Error(
-      `no member has data to recover from: restore a backup instead. ${HOW_TO_RESTORE}`,
-    );
-  }
+  if (best === undefined && unknown.length === 0)
+    return describeRebuild({ otherShards, archive, abandons });
   const gone = members.filter(({ name, state }) => state === "lost" || skipped.includes(name));
   const others = gone.length > 0 ? gone.map(({ name }) => name).join(", ") : "unreadable members";
   const likely = best === undefined ? "" : ` (so far ${best.name})`;
@@ -178,12 +187,47 @@ export function describeRecovery(
   ];
 }
 
+/** Describes a recovery without a survivor. @throws Error if there is nothing to recover from */
+function describeRebuild({ otherShards = [], archive, abandons }: Surroundings): readonly string[] {
+  if (otherShards.length === 0 || (archive !== "read" && !abandons)) {
+    const mayAbandon = otherShards.some(({ shard }) => shard === 0);
+    const other = mayAbandon ? ". To give up only this shard's keys, use --abandon" : "";
+    throw new Error(
+      `no member has data to recover from: restore a backup instead. ${HOW_TO_RESTORE}${other}`,
+    );
+  }
+  return [
+    archive === "read"
+      ? "No member has data, so this shard is rebuilt from the archive. Later writes are lost."
+      : "No member has data, so this shard is replaced with an empty one.",
+    "- The other shards keep their keys.",
+    "- The whole store is compacted, on all shards, so watchers have to list again.",
+    ...adviceFor(otherShards),
+  ];
+}
+
+/** Names the key ranges that the user would give up, which the other shards are asked for. */
+async function describeAbandoned({ found }: Recovery, parts: PluginParts): Promise<string> {
+  const { cluster, shards } = found;
+  const others = otherShardsOf(shards, cluster);
+  if (cluster.shard === 0 || others.length === 0)
+    throw new UsageError("--abandon needs a shard other than shard 0, which holds the leases");
+  const { options } = await connectToPods(found, entryPods({ ...found, shards: others }), parts);
+  await using client = await createClient(options);
+  const ranges = lostRanges(await client.admin.shards(), [cluster.shard]);
+  // Imported on demand, so that other commands start without it.
+  const { describeRange } = await import("@kvcluster/client/health");
+  const lines = ranges.map((range) => `  ${describeRange(range)}`);
+  const head = "Unless a member or the archive has them, the keys of these ranges are lost:";
+  return lines.length === 0 ? "The shard owns no keys." : [head, ...lines].join("\n");
+}
+
 /** Returns repair advice for the other shards that have lost their quorum or their data. */
 function adviceFor(shards: readonly Shard[]): readonly string[] {
   return shards.flatMap(({ shard, name, namespace, availability }) => {
     if (availability === "DataLost") {
       const lost = `Shard ${shard} (${name}) has lost all its data`;
-      return `${lost}: restore a backup of the store. ${HOW_TO_RESTORE}`;
+      return `${lost}: replace it, or restore a backup of the store. ${HOW_TO_RESTORE}`;
     }
     const command = `kubectl kv recover ${name} --namespace=${namespace}`;
     const text = `Shard ${shard} has no quorum. Restore its members, or run: ${command}`;
@@ -217,6 +261,7 @@ function manifestOf({ cluster, skipped: skipMembers, flags }: Recovery, naming: 
         clusterId,
         ...(skipMembers.length > 0 ? { skipMembers } : {}),
         ...(flags.skipArchive && { skipArchive: true }),
+        ...(flags.abandon && { abandon: true }),
       },
     },
   };
@@ -260,6 +305,7 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   const lines = describeRecovery(members, skipped, {
     otherShards: otherShardsOf(found.shards, cluster),
     archive: cluster.hasArchive ? use : undefined,
+    abandons: flags.abandon === true,
   });
   await session.note(`\n${lines.join("\n")}\n`);
   if (flags.dryRun === true) {
@@ -282,11 +328,16 @@ async function resume(recovery: Recovery, restore: Restore): Promise<string | nu
   if (flags.dryRun === true) return null;
   const added = skipped.filter((name) => !restore.skipMembers.includes(name));
   const skipArchive = restore.skipArchive || flags.skipArchive === true;
-  const omitted = [...added, ...(skipArchive === restore.skipArchive ? [] : ["the archive"])];
+  const abandon = restore.abandon || flags.abandon === true;
+  const omitted = [
+    ...added,
+    ...(skipArchive === restore.skipArchive ? [] : ["the archive"]),
+    ...(abandon === restore.abandon ? [] : ["this shard"]),
+  ];
   if (omitted.length === 0) return restore.name;
   await confirm(session, flags, `Continue without the data of ${omitted.join(", ")}?`);
   const skipMembers = [...restore.skipMembers, ...added];
-  const patch = { spec: { salvage: { skipMembers, skipArchive } } };
+  const patch = { spec: { salvage: { skipMembers, skipArchive, ...(abandon && { abandon }) } } };
   await kubectl.run("patch", RESOURCE, restore.name, "--type=merge", "-p", JSON.stringify(patch));
   return restore.name;
 }
@@ -335,10 +386,16 @@ async function printResult({ session, cluster }: Recovery, restore: Restore): Pr
   // If the KVRestore doesn't say where the data came from, name the archive as a possibility.
   const mayBeArchive = kind === undefined && cluster.hasArchive && !restore.skipArchive;
   const from =
-    kind === "Archive" ? "the archive" : `${source}${mayBeArchive ? " or the archive" : ""}`;
+    kind === "Archive" || source === undefined
+      ? "the archive"
+      : `${source}${mayBeArchive ? " or the archive" : ""}`;
+  const isEmpty = source === undefined && (restore.skipArchive || !cluster.hasArchive);
+  const done = isEmpty
+    ? "abandoned the shard's keys"
+    : `recovered ${keys ?? "the"} keys from ${from}`;
   const selector = `kvcluster.io/cluster=${cluster.name},kvcluster.io/superseded`;
   const lines = [
-    `recovered ${keys ?? "the"} keys from ${from}; the other nodes are joining`,
+    `${done}; the other nodes are joining`,
     ...(reason !== undefined && cluster.hasArchive ? [`Why: ${reason}`] : []),
     "After you have checked the data, delete the old volumes:",
     `  kubectl delete pvc --namespace=${cluster.namespace} --selector=${selector}`,
@@ -360,6 +417,7 @@ export function addRecoverCommand(program: Command, parts: PluginParts): void {
     }
     const skipped = parseSkipped(flags.skip, cluster);
     const recovery = { session, kubectl, cluster, found, flags, skipped };
+    if (flags.abandon === true) await session.note(`${await describeAbandoned(recovery, parts)}\n`);
     const unfinished = await findUnfinished(kubectl, cluster);
     const restore = await (unfinished === null
       ? start(recovery, parts)
@@ -376,6 +434,7 @@ export function addRecoverCommand(program: Command, parts: PluginParts): void {
     .summary("recover from a lost quorum")
     .option("--skip <members>", "don't wait for the volumes of these members: store-1,store-2")
     .option("--skip-archive", "don't read the archive; writes that only it has are lost")
+    .option("--abandon", "if nothing is left of a shard, give up its keys and keep the others")
     .option("--dry-run", "print the KVRestore instead of creating it")
     .option("-y, --yes", "don't ask")
     .option("--wait <time>", "how long to wait until the store serves: 90s, 15m", "30m")

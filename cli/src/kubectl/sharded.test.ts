@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:https";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createCa, issueCertificate, validForDays } from "../../../certificates/src/index.ts";
 import { startBackend } from "../../../client/testing/http/backend.ts";
-import { shardsOf } from "../../../client/testing/shards.ts";
+import { rangeOf, shardsOf } from "../../../client/testing/shards.ts";
 import { listenOn } from "../../../tests/listen.test-kit.ts";
 import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
 import { fakeKubectl, type Response, responsesFor } from "../../testing/kubectl.ts";
@@ -138,6 +139,31 @@ test("kubectl kv recover succeeds once the recovered shard serves, or names the 
     assert.equal(code, expected, err);
     assert.match(err, message);
   }
+});
+
+test("kubectl kv recover --abandon names the lost ranges, needs a confirmation, and rejects shard 0", async (t) => {
+  const status = shardsOf({ ranges: [rangeOf("", "m", 0), rangeOf("t", null, 0)] }, 1);
+  const server = createHttpServer((_, response) => response.end(JSON.stringify(status)));
+  const port = await listenOn(server);
+  t.after(() => server.close());
+  const { plugin, calls } = fakeKubectl({
+    ...sharded(["Serving", "QuorumLost"], port),
+    "get kvrestores": { out: { items: [] } },
+  });
+  const words = ["recover", "store-s1", "--abandon"];
+  assert.match((await plugin(words)).err, /are lost:\n {2}"m" to "t"\n.*confirm with --yes/s);
+  assert.match((await plugin([...words, "--dry-run"])).out, /abandon: true/);
+  assert.match((await plugin(["recover", "store", "--abandon"])).err, /other than shard 0/);
+  assert.ok(!calls().some((call) => call.includes("create --filename")));
+});
+
+test("kubectl kv recover offers a shard without a survivor the archive, and abandons it only on request", () => {
+  const blank = [{ name: "store-s1-0", isVoter: true, state: "lost" } as MemberReport];
+  const otherShards = [{ shard: 0, name: "store" } as Shard];
+  const describe = (more: object) => describeRecovery(blank, [], { otherShards, ...more }).join();
+  assert.throws(() => describe({}), /use --abandon/);
+  assert.match(describe({ abandons: true }), /replaced with an empty one/);
+  assert.match(describe({ abandons: true, archive: "read" }), /rebuilt from the archive/);
 });
 
 test("kubectl kv recover on a healthy shard fails, and suggests recovering the shard that has lost its quorum", () => {

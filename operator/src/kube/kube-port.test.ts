@@ -337,7 +337,7 @@ function restore(name: string, clusterName: string): object {
     metadata,
     spec: {
       cluster: clusterName,
-      salvage: { clusterId: "c", skipMembers: [], skipArchive: false },
+      salvage: { clusterId: "c", skipMembers: [], skipArchive: false, abandon: false },
     },
   };
 }

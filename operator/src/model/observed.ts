@@ -120,7 +120,7 @@ export type RestoreOutcome =
       readonly keys: number | null;
       readonly revision: number | null;
       /** Whether the recovery used a member's data or the archive. Absent if the tool reran. */
-      readonly newest?: { readonly source: "Member" | "Archive"; readonly reason: string };
+      readonly newest?: { readonly source: "Member" | "Archive" | "None"; readonly reason: string };
     }
   | { readonly type: "failed"; readonly why: string }
   /** The restore tool has failed, and the kubelet is restarting it. */

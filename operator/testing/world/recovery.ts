@@ -26,7 +26,7 @@ type RecoveryAction = Extract<
 
 interface SimRecoveryPod extends ObservedRecoveryPod {
   /** The volume claims that the pod reads and writes. Without a target, it only inspects. */
-  readonly source: string;
+  readonly source: string | null;
   readonly target: string | null;
   readonly readsArchive: boolean;
   readonly endsAt: number;
@@ -66,7 +66,7 @@ export class SimRecovery {
       metadata: { ...cluster.metadata, name, uid: kubernetes.newUid(), generation: 1 },
       spec: {
         cluster: kubernetes.name,
-        salvage: { clusterId, skipMembers: [], skipArchive: false, ...salvage },
+        salvage: { clusterId, skipMembers: [], skipArchive: false, abandon: false, ...salvage },
       },
     });
   }
@@ -126,7 +126,7 @@ export class SimRecovery {
     this.pods.push({
       ...{ name, subject, uid: kubernetes.newUid(), isLeaving: false, deletingUntil: null },
       intent: annotations[INTENT_ANNOTATION] ?? null,
-      ...{ source: claimOf(true) ?? "", target: claimOf(false) },
+      ...{ source: claimOf(true), target: claimOf(false) },
       readsArchive: JSON.stringify(spec).includes('"--archive"'),
       endsAt: now + RUNS_MS,
       outcome: { type: "running", problem: null },
@@ -192,10 +192,13 @@ export class SimRecovery {
     const { kubernetes, now } = this.#world;
     for (const pod of this.pods.filter(({ outcome }) => outcome.type === "running")) {
       const source = this.#claim(pod.source);
-      if (source === undefined || (source.nodeName && !kubernetes.isNodeUp(source.nodeName))) {
+      const isGone = source === undefined && pod.source !== null;
+      if (isGone || (source?.nodeName && !kubernetes.isNodeUp(source.nodeName))) {
         pod.outcome = { type: "running", problem: "Unschedulable: no node has the volume" };
       } else if (this.#claim(pod.target)?.capacity === null) {
         pod.outcome = { type: "running", problem: "Unschedulable: it has an unbound claim" };
+      } else if (source === undefined) {
+        if (now >= pod.endsAt) pod.outcome = this.#rebuild(pod);
       } else if (now >= pod.endsAt) {
         pod.outcome = pod.target === null ? inspect(source.disk) : this.#salvage(source, pod);
       }
@@ -213,6 +216,20 @@ export class SimRecovery {
     const source = archive === "ahead" ? "Archive" : "Member";
     const newest = { source, reason: `the archive is ${archive}` } as const;
     return { type: "restored", clusterId: target.disk.clusterId, keys: 1, revision: 1, newest };
+  }
+
+  /** Simulates the tool that rebuilds a shard without a survivor: from the archive, or empty. */
+  #rebuild({ target: name, readsArchive }: SimRecoveryPod): RecoveryOutcome {
+    const { store } = this.#world;
+    const target = this.#claim(name);
+    if (target === undefined) return { type: "failed", why: "it has no volume" };
+    if (!readsArchive && !this.restores.some(({ spec }) => spec.salvage.abandon))
+      throw new Violation("a shard is abandoned without a request");
+    if (readsArchive && this.archive === "unreadable")
+      return { type: "failed", why: "ARCHIVE_REQUIRED: it is down" };
+    target.disk ??= store.salvage(store.newDisk(0), target.uid);
+    const newest = { source: readsArchive ? "Archive" : "None", reason: "no survivor" } as const;
+    return { type: "restored", clusterId: target.disk.clusterId, keys: 0, revision: 1, newest };
   }
 
   observePods(): readonly ObservedRecoveryPod[] {

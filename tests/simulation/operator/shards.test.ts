@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Observed, plan } from "../../../operator/src/model/index.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
+import { clusterWith } from "../../../operator/testing/model/desired.ts";
 import { makeSpec } from "../../../operator/testing/model/plan.ts";
 import { badImages } from "../../../operator/testing/world/outages.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 import { draw } from "../../budget.test-kit.ts";
+import { loseVolume } from "./scenarios.test-kit.ts";
 import {
   condition,
   installed,
@@ -230,6 +232,54 @@ test("no shard is deleted when shard 0 is recovered from a member whose shard ma
   await stage.settle();
   assert.equal(map.salvaged, null);
 });
+
+/** Destroys all volumes of a shard, and waits until its nodes are back, blank. */
+async function loseVolumes(stage: ShardedStage, shard: World): Promise<void> {
+  shard.mayLoseData = true;
+  for (const { ordinal } of shard.kubernetes.claims) loseVolume(ordinal)(shard);
+  await stage.until(() => condition(shard, "Available").startsWith("False DataLost"));
+}
+
+async function assertNoSurvivor(stage: ShardedStage, shard: World, abandon: boolean) {
+  shard.recovery.request("rejected", { abandon });
+  await stage.until(() => shard.recovery.get("rejected").status?.phase === "Failed");
+  assert.equal(shard.recovery.get("rejected").status?.conditions?.[0]?.reason, "NoSurvivor");
+}
+
+test("a shard without a survivor is replaced with an empty one only if a KVRestore abandons it", async () => {
+  const stage = await installed({ ...small, replicas: 3 });
+  const [parent, child] = stage.world.shards;
+  await loseVolumes(stage, child);
+  assert.match(condition(child, "Available"), /kubectl kv recover demo-s1 --abandon/);
+  await assertNoSurvivor(stage, child, false);
+  stage.isErratic = true;
+  child.recovery.request("recovery", { abandon: true });
+  await stage.settle();
+  const { status } = child.recovery.get();
+  assert.partialDeepStrictEqual(status, { phase: "Succeeded", newest: { source: "None" } });
+  assert.equal(stage.world.map.current.shards[1]?.clusterId, status?.clusterId);
+  assert.match(condition(parent, "Available"), /^True/);
+});
+
+test("shard 0 isn't abandoned, even if a KVRestore asks for it", async () => {
+  const stage = await installed(small);
+  await loseVolumes(stage, stage.parent);
+  await assertNoSurvivor(stage, stage.parent, true);
+});
+
+const { backup = assert.fail() } = clusterWith({ backup: { s3: { url: "s3://b/p" } } }).spec;
+for (const number of [0, 1] as const) {
+  test(`shard ${number} is rebuilt from the archive if no member has data, even if it may be abandoned`, async () => {
+    const stage = await installed({ ...small, backup });
+    const shard = stage.world.shards[number];
+    await loseVolumes(stage, shard);
+    shard.recovery.request("recovery", { abandon: true });
+    await stage.settle();
+    const { status } = shard.recovery.get();
+    assert.partialDeepStrictEqual(status, { phase: "Succeeded", newest: { source: "Archive" } });
+    assert.equal(stage.world.map.current.shards[number]?.clusterId, status?.clusterId);
+  });
+}
 
 /** Builds a buggy planner by replacing text in the cluster state that the real one sees. */
 function believing(part: keyof Observed, from: RegExp, to: string): Planner {

@@ -139,7 +139,8 @@ function restoredFrom(message: string): RestoreOutcome {
   if (clusterId === null) return { type: "failed", why: "it ended without a result" };
   const [keys, revision] = [numberOf(at(result, "keys")), numberOf(at(result, "revision"))];
   const reason = textOf(at(result, "salvaged", "reason"))?.slice(0, MESSAGE_CHARACTERS_MAX);
-  const source = at(result, "salvaged", "source") === "archive" ? "Archive" : "Member";
+  const used = at(result, "salvaged", "source");
+  const source = used === "archive" ? "Archive" : used === "none" ? "None" : "Member";
   const newest = reason === undefined ? {} : { newest: { source, reason } as const };
   return { type: "restored", clusterId, keys, revision, ...newest };
 }

@@ -32,11 +32,16 @@ const salvage = Type.Object(
         "while the recovery runs.",
       false,
     ),
+    abandon: flag(
+      "If no member of a shard has data, and no archive is read, replace the shard with an empty " +
+        "one. **All its keys are lost.** Shard 0 can't be abandoned.",
+      false,
+    ),
   },
   {
     description:
       "Rebuilds the store from the most advanced member that still has its volume, or from the " +
-      "archive if that is ahead.",
+      "archive if that is ahead. A shard without such a member is rebuilt from the archive.",
   },
 );
 
@@ -96,8 +101,8 @@ const status = Type.Object(
     newest: Type.Optional(
       Type.Object(
         {
-          source: oneOf("`Member` is the one in `status.source`.", {
-            values: ["Member", "Archive"],
+          source: oneOf("`Member` is the one in `status.source`. `None`: the shard is abandoned.", {
+            values: ["Member", "Archive", "None"],
           }),
           reason: string("How the two compare.", VOLUME_MESSAGE_CHARACTERS_MAX),
         },

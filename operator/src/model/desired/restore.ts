@@ -178,11 +178,13 @@ interface VolumeJob {
 const sourceDirectory = paths.dataDir.replace(paths.volume, paths.backup);
 
 // Mounts a member's volume read-only. The claim is writable, so a journal can be replayed.
-function readingVolume({ pod, claim, subject }: VolumeJob): Pick<ToolPod, VolumeJobField> {
+function readingVolume(
+  job: Omit<VolumeJob, "claim"> & SalvageOrigin,
+): Pick<ToolPod, VolumeJobField> {
   return {
-    name: pod,
-    annotations: { [SUBJECT_ANNOTATION]: subject },
-    source: { persistentVolumeClaim: { claimName: claim.name } },
+    name: job.pod,
+    annotations: { [SUBJECT_ANNOTATION]: job.subject },
+    source: "claim" in job ? claimVolume(job.claim.name) : null,
   };
 }
 type VolumeJobField = "name" | "annotations" | "source";
@@ -197,21 +199,30 @@ export function buildInspectionPod(inputs: DesiredInputs, job: VolumeJob): KubeO
   });
 }
 
+/** The data of a recovery: a survivor's volume, or the ID of a shard that has no survivor. */
+export type SalvageOrigin = Pick<VolumeJob, "claim"> | { readonly lostId: string };
+
 /**
  * Builds the recovery pod. It applies a surviving member's whole log, and writes the result to a
- * new volume as a new cluster. It uses the backup archive if that has newer data.
+ * new volume as a new cluster. It uses the backup archive if that has newer data. A shard
+ * without a survivor is rebuilt from the archive, or else empty.
  */
 export function buildSalvagePod(
   inputs: DesiredInputs,
-  job: VolumeJob & { readonly generation: number; readonly skipArchive: boolean },
+  job: Omit<VolumeJob, "claim"> &
+    SalvageOrigin & { readonly generation: number; readonly skipArchive: boolean },
 ): KubeObject {
   const { cluster } = inputs;
   const backup = job.skipArchive ? undefined : cluster.spec.backup;
   const archive = backup ? ["--archive", escapeArgument(archiveUrl(backup))] : ["--skip-archive"];
+  const source =
+    "claim" in job
+      ? ["--salvage", sourceDirectory, ...archive]
+      : [backup ? "--replace" : "--abandon", job.lostId, ...(backup ? archive : [])];
   return buildToolPod(inputs, {
     ...readingVolume(job),
     command: "restore-snapshot",
-    args: ["--salvage", sourceDirectory, ...archive, "--if-blank"],
+    args: [...source, "--if-blank"],
     target: claimVolume(claimName(cluster.metadata.name, 0, job.generation)),
     ...(backup && { labels: { [ARCHIVE_LABEL]: storeOf(cluster).name } }),
     volumes: locationVolumes(backup),

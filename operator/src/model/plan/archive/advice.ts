@@ -33,6 +33,15 @@ export function restoreAdvice(cluster: KVCluster): string {
   return archiveAdvice(cluster) ?? "restore a backup (docs/operations/backup.md)";
 }
 
+/** Returns advice on replacing only a shard without data. Empty if that isn't possible. */
+export function lostShardAdvice(cluster: KVCluster): readonly string[] {
+  const command = `kubectl kv recover ${cluster.metadata.name}`;
+  if (cluster.spec.backup !== undefined && (isShard(cluster) || hasSharding(cluster)))
+    return [`To rebuild only this shard from the archive, run \`${command}\``];
+  const abandon = `To give up this shard's keys and keep the others, run \`${command} --abandon\``;
+  return isShard(cluster) ? [abandon] : [];
+}
+
 const KEY_ERROR = /ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|--recovery-key must name/;
 
 /** The command that gives a restore its recovery key. Returns null for any other error. */

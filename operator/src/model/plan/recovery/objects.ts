@@ -23,7 +23,9 @@ export function planRecovery(
   if (recovery === null) return [...planPods(observed, []), ...supersedeOldClaims(observed)];
   const { inspections, salvage } = recovery;
   const { skipArchive } = recovery.request.spec.salvage;
-  const wanted = inspections.map((job) => ({ ...job, object: buildInspectionPod(inputs, job) }));
+  const wanted = inspections.map(
+    (job): WantedPod => ({ ...job, object: buildInspectionPod(inputs, job) }),
+  );
   // Create the recovery pod only after the inspection pods are gone, to fit a one-pod quota.
   if (salvage?.target != null && inspections.length === 0) {
     wanted.push({ ...salvage, object: buildSalvagePod(inputs, { ...salvage, skipArchive }) });

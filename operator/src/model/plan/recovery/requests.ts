@@ -134,7 +134,7 @@ function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recover
   const { clusterId, newest, keys = null } = salvage?.result ?? {};
   const details = {
     ...(volumes.length === 0 ? {} : { volumes }),
-    ...(salvage === null ? {} : { source: salvage.member }),
+    ...(salvage?.member == null ? {} : { source: salvage.member }),
     ...(newest && { newest }),
     ...(clusterId === undefined ? {} : { clusterId }),
     ...(keys === null ? {} : { keys }),

@@ -4,7 +4,8 @@
  * 1. Stopping: all nodes stop, so that their logs no longer change.
  * 2. Inspecting: one pod for each volume reports its last log entry.
  * 3. Salvaging: a pod copies the most advanced member, or the archive if that is ahead, to a new
- *    volume, as a new cluster.
+ *    volume, as a new cluster. A shard without a survivor gets the archive's data, or none if the
+ *    KVRestore abandons it.
  * 4. Committing: one write to the new volume's claim makes it the store.
  *
  * Until that write, the old volumes are only read, and deleting the KVRestore cancels everything.
@@ -15,7 +16,8 @@ import { VOLUME_MESSAGE_CHARACTERS_MAX } from "../../api/restore-schema.ts";
 import type { KVRestore, VolumeReport } from "../../api/types.ts";
 import { inspectionPodName, podName, salvagePodName } from "../../names.ts";
 import type { Observed, ObservedClaim, RecoveryOutcome } from "../../observed.ts";
-import { restoreAdvice } from "../archive/advice.ts";
+import { isShard } from "../../store.ts";
+import { lostShardAdvice, restoreAdvice } from "../archive/advice.ts";
 import { hasFormerClass } from "../facts/storage-move.ts";
 import { currentGeneration, generationOf } from "./volume-generation.ts";
 
@@ -28,14 +30,23 @@ export interface RecoveryJob {
   readonly subject: string;
 }
 
-export interface Salvage extends RecoveryJob {
+/** A pod that rebuilds a shard of which no member has data. */
+interface RebuildJob extends Pick<RecoveryJob, "pod" | "subject"> {
+  readonly member: null;
+  /** The ID of the lost cluster. */
+  readonly lostId: string;
+}
+
+type Job = RecoveryJob | RebuildJob;
+
+export type Salvage = Job & {
   /** The generation number of the volume claim that the surviving data is copied to. */
   readonly generation: number;
   /** The volume claim that the recovered data is written to. Null until it exists. */
   readonly target: ObservedClaim | null;
   /** The result of rebuilding the store from a surviving volume. Null until that pod succeeds. */
   readonly result: Extract<RecoveryOutcome, { readonly type: "restored" }> | null;
-}
+};
 
 export interface Recovery {
   readonly request: KVRestore;
@@ -91,8 +102,16 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
   }
   const intact = volumes.filter(({ state }) => state === "Intact");
   const [best] = intact.toSorted(byLastEntry);
-  const source = jobs.find(({ member }) => member === best?.name);
-  if (best === undefined || source === undefined || !hasMember(observed, intact)) {
+  const survivor = jobs.find(({ member }) => member === best?.name);
+  const source =
+    best === undefined || survivor === undefined || !hasMember(observed, intact)
+      ? rebuildJob(observed, request)
+      : {
+          ...survivor,
+          pod: salvagePodName(survivor.member),
+          subject: `${survivor.subject}/${best.lastTerm}/${best.lastIndex}`,
+        };
+  if (source === null) {
     return {
       ...known,
       stage: "NoSurvivor",
@@ -100,13 +119,24 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
       isBlocked: true,
     };
   }
-  const salvage = salvageOf(observed, source, best);
+  const salvage = salvageOf(observed, source);
   if (salvage.result === null) {
     return { ...known, salvage, stage: "Salvaging", ...describeJobs(observed, request, [salvage]) };
   }
   const from = salvage.result.newest?.source === "Archive" ? "the archive" : source.member;
-  const message = `switching to the data of ${from}`;
+  const message = `switching to ${from === null ? "the new volume" : `the data of ${from}`}`;
   return { ...known, salvage, stage: "Committing", message, isBlocked: false };
+}
+
+/** Returns how to rebuild a shard without a survivor, or null if the KVRestore allows no way. */
+function rebuildJob({ cluster }: Observed, { metadata, spec }: KVRestore): RebuildJob | null {
+  const { clusterId: lostId, skipArchive, abandon } = spec.salvage;
+  const readsArchive = cluster.spec.backup !== undefined && !skipArchive;
+  const hasOthers = isShard(cluster) || (cluster.status?.sharding?.shards.length ?? 0) > 1;
+  if (readsArchive ? !hasOthers : !(abandon && isShard(cluster))) return null;
+  const pod = salvagePodName(podName(cluster.metadata.name, 0));
+  const subject = `${metadata.uid}/${readsArchive ? "archive" : "empty"}`;
+  return { pod, member: null, subject, lostId };
 }
 
 /**
@@ -119,7 +149,8 @@ function hasMember({ cluster }: Observed, volumes: readonly VolumeReport[]): boo
 }
 
 function describeNoSurvivor({ cluster }: Observed, retained: readonly VolumeReport[]): string {
-  const message = `no member has usable data: ${restoreAdvice(cluster)}`;
+  const advice = `no member has usable data: ${restoreAdvice(cluster)}`;
+  const message = [advice, ...lostShardAdvice(cluster)].join(". ");
   if (retained.length === 0) return message;
   const names = retained.map(({ name }) => name).join(", ");
   return `${message}. The volumes of ${names} have older data, but they are no longer members`;
@@ -130,7 +161,7 @@ function byLastEntry(a: VolumeReport, b: VolumeReport): number {
   return (b.lastTerm ?? 0) - (a.lastTerm ?? 0) || (b.lastIndex ?? 0) - (a.lastIndex ?? 0);
 }
 
-function outcomeOf({ recoveryPods }: Observed, job: RecoveryJob): RecoveryOutcome {
+function outcomeOf({ recoveryPods }: Observed, job: Job): RecoveryOutcome {
   const pod = recoveryPods.find(({ name, subject }) => name === job.pod && subject === job.subject);
   return pod === undefined || pod.isLeaving ? { type: "running", problem: null } : pod.outcome;
 }
@@ -155,9 +186,9 @@ function toReport(
 }
 
 /** Returns the progress of copying a surviving member's data to a new volume claim. */
-function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport): Salvage {
+function salvageOf(observed: Observed, source: Job): Salvage {
   const { cluster, inactiveClaims = [] } = observed;
-  const data = `${source.subject}/${report.lastTerm}/${report.lastIndex}`;
+  const data = source.subject;
   const target =
     inactiveClaims
       .filter(({ salvage, isDeleting }) => salvage?.subject === data && !isDeleting)
@@ -167,7 +198,7 @@ function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport
   const generation = target === null ? unused : generationOf(target);
   // Tie the recovery pod to its target claim's uid, so a recreated claim can't reuse its result.
   const subject = target === null ? data : `${data}/${target.uid}`;
-  const job = { ...source, pod: salvagePodName(source.member), subject };
+  const job = { ...source, subject };
   const outcome = outcomeOf(observed, job);
   const result = target !== null && outcome.type === "restored" ? outcome : null;
   return { ...job, generation, target, result };
@@ -176,14 +207,16 @@ function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport
 function describeJobs(
   observed: Observed,
   { metadata, spec }: KVRestore,
-  jobs: readonly RecoveryJob[],
+  jobs: readonly Job[],
 ): Pick<Recovery, "message" | "isBlocked"> {
   const messages = jobs.map((job) => {
     const { pod, member } = job;
     const outcome = outcomeOf(observed, job);
     const skip =
-      `To continue without its data, add ${member} to spec.salvage.skipMembers of KVRestore ` +
-      metadata.name;
+      member === null
+        ? `To cancel, delete KVRestore ${metadata.name}`
+        : `To continue without its data, add ${member} to spec.salvage.skipMembers of KVRestore ` +
+          metadata.name;
     const skipArchive = `spec.salvage.skipArchive of KVRestore ${metadata.name}`;
     if (outcome.type === "failed" && outcome.why.startsWith("ARCHIVE_REQUIRED")) {
       const why = outcome.why.replace(/\. --skip-archive.*/s, "");
@@ -200,12 +233,13 @@ function describeJobs(
     }
     const problem = outcome.type === "running" ? outcome.problem : null;
     const mountsArchive =
-      pod === salvagePodName(member) &&
+      (member === null || pod === salvagePodName(member)) &&
       observed.cluster.spec.backup?.persistentVolumeClaim !== undefined &&
       !spec.salvage.skipArchive;
     const other = mountsArchive ? `. If it's the archive's claim, set ${skipArchive}` : "";
+    const task = member === null ? "rebuilding the shard" : `reading the volume of ${member}`;
     return problem === null
-      ? `pod ${pod} is reading the volume of ${member}`
+      ? `pod ${pod} is ${task}`
       : `pod ${pod} can't start: ${problem}. ${skip}${other}`;
   });
   const isBlocked = jobs.some((job) => outcomeOf(observed, job).type === "failed");

@@ -2,7 +2,7 @@
 
 import { selectorLabels } from "../../names.ts";
 import { isShard } from "../../store.ts";
-import { archiveAdvice } from "../archive/advice.ts";
+import { archiveAdvice, lostShardAdvice } from "../archive/advice.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { isEndpoint, whyWritesAreRejected } from "../facts/availability.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
@@ -46,7 +46,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
     const archive = archiveAdvice(facts.cluster);
     const fromFile = isSharded ? SHARDED_RECOVERY : RECOVERY;
     const remedy = archive === null ? fromFile : `It is never bootstrapped again: ${archive}`;
-    return unavailable("DataLost", `${what}. ${remedy}`);
+    return unavailable("DataLost", [what, ...lostShardAdvice(facts.cluster), remedy].join(". "));
   }
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
