@@ -85,7 +85,7 @@ export class Host implements LocalShard {
       },
       get: (key, deadlineMs) => {
         load.record(() => key);
-        return this.#isParticipant() ? this.#get(key, deadlineMs) : port().get(key, deadlineMs);
+        return options.shard > 0 ? this.#get(key, deadlineMs) : port().get(key, deadlineMs);
       },
       getMany: (keys) => port().getMany(keys),
       getAt: (request) => this.#getEach(request),
@@ -241,13 +241,14 @@ export class Host implements LocalShard {
   }
 
   async #sync(deadlineMs: number): Promise<null> {
+    // After a crash, a replica may not know that it has joined until it has replayed its log.
+    if (!this.#isParticipant()) await this.#options.port(null).readBarrier(deadlineMs);
     if (this.#isParticipant()) await this.stamper.barrier(deadlineMs);
-    else await this.#options.port(null).readBarrier(deadlineMs);
     return null;
   }
 
   async #get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
-    await this.stamper.barrier(deadlineMs);
+    await this.#sync(deadlineMs);
     const { closed } = this.stamper;
     const { records, revision } = await this.#options.port(null).getMany([key]);
     return { record: records[0], revision: Math.max(closed, revision) };
