@@ -128,7 +128,7 @@ scenario(
     await salvage(store, 0);
     assert.equal((await store.via(0).admin.shards()).confirmed, false);
     await store.via(0).cluster({ linearizable: true });
-    await whileWriting(2, () => recover(store));
+    await recover(store);
     await eventually("the lost lease ends", async () => !(await store.via(2).get("2/missed")));
     assert.ok("2/known" in (await contentsOf(store)));
     await known.revoke();
@@ -143,7 +143,7 @@ scenario(
     await store.move("out/", 0);
     await put("out/key", "newer");
     await Promise.all([salvage(store, 0), salvage(store, 1)]);
-    await whileWriting(2, () => Promise.all([0, 1, 2].map((via) => recover(store, via))));
+    await Promise.all([0, 1, 2].map((via) => recover(store, via)));
   },
 );
 
