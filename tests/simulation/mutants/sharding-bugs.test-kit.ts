@@ -1,7 +1,7 @@
 /** Mutants that each break one rule of sharding (docs/internals/sharding.md) or of its storage. */
 import { PROPERTIES } from "../sharding/oracle.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
-import type { BySimulation, Edit, Mutant } from "./mutant.test-kit.ts";
+import { type BySimulation, byUnit, type Edit, type Mutant } from "./mutant.test-kit.ts";
 
 const STEPS = "kv/apply/shard.ts";
 const FENCE = "kv/shard/fence.ts";
@@ -90,7 +90,10 @@ const orderBugs: readonly Mutant[] = [
     bug: "a stamp is valid in a later term",
     seenIn: ORDER,
     edits: [edit(APPLY, "stamp.term !== view.term || ")],
-    caughtBy: violatesInElection("past", "closed", "watch"),
+    caughtBy: byUnit(
+      "node/src/kv/apply/sequencer.test.ts",
+      "a write changes nothing without a stamp, or with one that is old, of another term or ahead of a decision",
+    ),
   },
   {
     bug: "shard 0 lets a deposed leader close a revision",
@@ -175,7 +178,7 @@ export const shardingBugs: readonly Mutant[] = [
     bug: "the target adopts a range that the source hasn't released",
     seenIn: PROTOCOL,
     edits: [edit(STEPS, '    [move.from, { type: "release", move, size }],\n')],
-    caughtBy: violates("oneOwner", "nothingLost"),
+    caughtBy: violates("oneOwner", "nothingLost", "closed"),
   },
   {
     bug: "the source releases a range before its last changes are copied",
