@@ -33,14 +33,6 @@ function violates(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation 
   };
 }
 
-/** Like `violates`, for a bug that needs an election while the old leader keeps running. */
-function violatesInElection(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation {
-  const expected = violates(...names);
-  const faults = ["isolate", "split", "oneWay"] as const;
-  const cluster = { votersWanted: 3, machines: 3, faults, faultEveryUs: 1_000_000 };
-  return { ...expected, scenario: { ...expected.scenario, ...cluster } };
-}
-
 function edit(file: string, find: string, replace = ""): Edit {
   return { file, find, replace };
 }
@@ -99,7 +91,10 @@ const orderBugs: readonly Mutant[] = [
     bug: "shard 0 lets a deposed leader close a revision",
     seenIn: ORDER,
     edits: [edit(SEQUENCER, "term < known.term && replacesTerm !== known.term", "false")],
-    caughtBy: violatesInElection("past", "closed", "watch", "serial"),
+    caughtBy: byUnit(
+      "node/src/kv/apply/sequencer.test.ts",
+      "a replaced leader gets no revision, unless it has proved the recorded term obsolete",
+    ),
   },
   {
     bug: "a revision is closed before the earlier writes are applied",

@@ -216,7 +216,7 @@ export class ShardedSimulation {
     await this.#require(PROPERTIES.unlocks, () =>
       shards.every(
         ({ model }) =>
-          model.parts().length === 0 && model.queued.values().every((shard) => shard >= count),
+          model.parts().length === 0 && [...model.queued.values()].every((shard) => shard >= count),
       ),
     );
     this.#world.oracle.checkHistory();
