@@ -35,6 +35,7 @@ export const PROPERTIES = {
   once: "a request takes effect once",
   watch: "a watch sees each change once",
   past: "a read in the past is right",
+  progress: "progress",
   ends: "a move can always end",
   order: "a write's revision is unique, and above all before its start",
   header: "a response's revision covers all writes before its start",
