@@ -59,3 +59,8 @@ test("a node that lags behind a shard's removal doesn't skip that shard's events
   const outcome = await new ShardedSimulation(system, 727887069).run();
   assert.ok(outcome.violation === null, describeFailure(outcome));
 });
+
+test("a get of a key that was just deleted reports a revision at which it's missing", async () => {
+  const outcome = await new ShardedSimulation(system, 88).run();
+  assert.ok(outcome.violation === null, describeFailure(outcome));
+});

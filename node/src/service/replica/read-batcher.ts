@@ -35,9 +35,17 @@ interface Batch {
 
 /** Implements `ReplicaPort.getMany` synchronously. */
 export function readCurrent(replica: ReplicaService, keys: readonly Uint8Array[]): CurrentRecords {
-  const records = replica.reader.getMany(keys);
-  // A record can be newer than the replica's last known revision, so report the higher one.
+  const { reader } = replica;
+  let records = reader.getMany(keys);
   let revision: number = replica.position().state.revision;
+  // Storage can be ahead of the replica's last known revision. A missing key doesn't tell when it
+  // was deleted, so read it again at storage's revision.
+  while (records.includes(undefined)) {
+    const stored = reader.position().revision;
+    if (stored <= revision) break;
+    revision = stored;
+    records = reader.getMany(keys);
+  }
   for (const record of records) {
     if (record !== undefined && record.modRevision > revision) revision = record.modRevision;
   }
