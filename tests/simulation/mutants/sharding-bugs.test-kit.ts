@@ -1,5 +1,6 @@
 /** Mutants that each break one rule of sharding (docs/internals/sharding.md) or of its storage. */
 import { PROPERTIES } from "../sharding/oracle.test-kit.ts";
+import { SERIAL } from "../sharding/serial-history.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
 import { type BySimulation, byUnit, type Edit, type Mutant } from "./mutant.test-kit.ts";
 
@@ -16,11 +17,13 @@ const REPLACED = "the move protocol, ADR 13";
 const STORAGE = "ranges that return, ADR 13";
 
 /** Declares that the sharded simulation must detect a bug through one of these properties. */
-function violates(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation {
+function violates(
+  ...names: readonly (keyof typeof PROPERTIES | keyof typeof SERIAL)[]
+): BySimulation {
   return {
     suite: "simulation",
     isSharded: true,
-    properties: names.map((name) => PROPERTIES[name]),
+    properties: names.map((name) => ({ ...PROPERTIES, ...SERIAL })[name]),
     scenario: {
       votersWanted: 1,
       machines: 1,

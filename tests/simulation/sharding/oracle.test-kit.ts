@@ -24,10 +24,9 @@ import type { ScanRequest, ScanResult } from "../../../node/src/replica/index.ts
 import { ReferenceState, type Version } from "../../../node/testing/mvcc/reference-state.ts";
 import { sameRecord } from "../checks/model.test-kit.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
-import { type Change, SERIAL, SerialHistory } from "./serial-history.test-kit.ts";
+import { type Change, SerialHistory } from "./serial-history.test-kit.ts";
 
 export const PROPERTIES = {
-  ...SERIAL,
   oneOwner: "at most one owner serves a key",
   nothingLost: "no acknowledged write is lost",
   forward: "a key's revision never goes back",

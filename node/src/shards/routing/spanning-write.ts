@@ -70,6 +70,7 @@ export class SpanningWrite {
   readonly #router: Router;
   readonly #request: SpanningRequest;
   #conflicts = 0;
+  #hasMissedLease = false;
   #holdMs: number;
 
   constructor(router: Router, request: SpanningRequest) {
@@ -192,7 +193,13 @@ export class SpanningWrite {
   /** Turns a conflict with another write into a new attempt. */
   async #afterAttempt(outcome: NonNullable<Outcome>, tookMs: number): Promise<Outcome> {
     const { result } = outcome;
-    if (result.type !== "failed" || !CONFLICTS.includes(result.code)) return outcome;
+    if (result.type !== "failed") return outcome;
+    // If a lease has ended since the snapshot, the comparisons may now choose the other branch.
+    if (result.code === "LEASE_NOT_FOUND" && !this.#hasMissedLease) {
+      this.#hasMissedLease = true;
+      return null;
+    }
+    if (!CONFLICTS.includes(result.code)) return outcome;
     // A quota's conflict needs a new proposal, which only the caller can build.
     if (result.code === "CONFLICT" && "growthMax" in this.#request.command) return outcome;
     this.#conflicts += 1;
