@@ -41,7 +41,8 @@ for (const [name, calls] of Object.entries(commands)) {
       kv([...name.split(" "), ...args.map(String)], { env, stdin: imported });
     for (const args of calls) {
       // The fake backend's responses are invalid, so only check that it got a request.
-      if (name !== "members add") {
+      // Two commands first contact the new node that their argument names.
+      if (name !== "members add" && name !== "shards recover") {
         const before = node.received.length;
         await run(usableArguments(args));
         assert.ok(node.received.length > before, "the usable arguments are usable");

@@ -108,6 +108,7 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   "shards hints": [[], ["--clear"]],
   "shards move": [[key, shard]],
   "shards cancel": [[]],
+  "shards recover": [[slot("name", "1=http://127.0.0.1:1")]],
   members: [[], ["--shard", shard]],
   "members list": [[]],
   "members add": [[slot("name", "node-4"), slot("name", "h:1"), slot("name", "http://h:2")]],

@@ -63,16 +63,20 @@ function routerOf(store: ShardedStore, afterRead: () => void): Router {
   } as unknown as Router;
 }
 
-/** Makes one attempt of a write. @returns null if it must be repeated */
+/**
+ * Executes a write. With `afterRead`, it makes only one attempt, and otherwise two, because a missing
+ * lease is confirmed. @returns null if it must be repeated
+ */
 async function attempt(
   store: ShardedStore,
   command: SpanningCommand,
-  afterRead = (): void => undefined,
+  afterRead?: () => void,
 ): Promise<CommandResult | null> {
-  const router = routerOf(store, afterRead);
+  const router = routerOf(store, afterRead ?? (() => undefined));
   const deadline = new Deadline(router.options.runtime, 1000);
   const write = new SpanningWrite(router, { command, mark: undefined, writer: null, deadline });
-  const outcome = await write.attempt(() => assert.fail());
+  const run = () => write.attempt(() => assert.fail());
+  const outcome = (await run()) ?? (afterRead === undefined ? await run() : null);
   for (const shard of store.shards.keys()) if (shard > 0) store.deliver(shard);
   return outcome?.result ?? null;
 }
