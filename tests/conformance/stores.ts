@@ -1,6 +1,7 @@
 /**
  * Gives each test a new store: three nodes, or three shards that keep moving. None is formed in
- * advance: that would take processor time from the running test.
+ * advance: that would take processor time from the running test. Shards without faults are emptied
+ * and reused instead, so that tests meet the cuts and the running moves of those before them.
  */
 import assert from "node:assert/strict";
 import { createServer, type IncomingMessage, type Server } from "node:http";
@@ -34,6 +35,7 @@ class Store {
   readonly #network = new FaultNetwork();
   readonly #shards: MovingShards | null;
   readonly #clusters: readonly TestCluster[];
+  readonly isReusable: boolean;
 
   /** @param members 0 if the test doesn't care, because it neither stops nor isolates any */
   constructor(cuts: Cuts, members: number) {
@@ -41,17 +43,25 @@ class Store {
     const options = { servesEtcd: true, nodes: cuts === null ? 3 : 1, ...faults };
     this.#shards = cuts && new MovingShards(options, cuts);
     this.#clusters = this.#shards?.store.shards ?? [new TestCluster(options)];
+    this.isReusable = cuts !== null && members === 0;
   }
 
   get moves(): number {
     return this.#shards?.moves.finished ?? 0;
   }
 
-  /** Starts the store. Its endpoints are on different members and shards, as far as there are. */
-  async start(members: number): Promise<{ endpoints: readonly string[]; token: string }> {
+  async start(): Promise<void> {
+    await (this.#shards?.start() ?? this.#clusters[0]?.form());
+  }
+
+  async empty(): Promise<void> {
+    await this.#shards?.store.client().deleteRange({ all: true });
+  }
+
+  /** Returns a token, and endpoints on different members and shards, as far as there are. */
+  async access(members: number): Promise<{ endpoints: readonly string[]; token: string }> {
     const clusters = this.#clusters;
     const home = clusters[0] ?? assert.fail();
-    await (this.#shards?.start() ?? home.form());
     const endpoints = Array.from({ length: members || 3 }, (_, at) => {
       const { nodes } = clusters[at % clusters.length] ?? home;
       return nodes[at % nodes.length]?.etcdAddress ?? assert.fail();
@@ -100,6 +110,7 @@ class NewStores {
   readonly #server: Server;
   readonly #cuts: Cuts;
   readonly #used = new Map<string, Store>();
+  readonly #emptied: Store[] = [];
   /** The errors of stores that stopped unexpectedly or failed to start. */
   readonly faults: string[] = [];
   /** How many moves have finished while tests ran. */
@@ -127,7 +138,7 @@ class NewStores {
 
   async close(): Promise<void> {
     this.#server.close();
-    await Promise.all([...this.#used.keys()].map((name) => this.#take(name)));
+    await Promise.all([...this.#used.values(), ...this.#emptied].map((one) => this.#end(one)));
   }
 
   /** `GET /MEMBERS` creates a store. `POST /ENDPOINT` ends it, unless `/FAULT/MEMBER` follows. */
@@ -140,21 +151,35 @@ class NewStores {
   }
 
   async #give(members: number): Promise<object> {
+    const store = (members === 0 && this.#emptied.pop()) || (await this.#start(members));
+    const access = await store.access(members);
+    this.#used.set(access.endpoints[0] ?? "", store);
+    return access;
+  }
+
+  async #start(members: number): Promise<Store> {
+    await Promise.all(this.#emptied.splice(0).map((one) => this.#end(one)));
     const store = new Store(this.#cuts, members);
-    const reply = await store.start(members).catch(async (error: unknown) => {
+    await store.start().catch(async (error: unknown) => {
       store.showLogs();
       await store.destroy();
       throw error;
     });
-    this.#used.set(reply.endpoints[0] ?? "", store);
-    return reply;
+    return store;
   }
 
   async #take(name: string): Promise<void> {
     const store = this.#used.get(name);
+    if (store === undefined) return;
     this.#used.delete(name);
-    this.moves += store?.moves ?? 0;
-    await store?.destroy();
+    if (!store.isReusable) return await this.#end(store);
+    this.#emptied.push(store);
+    await store.empty();
+  }
+
+  async #end(store: Store): Promise<void> {
+    this.moves += store.moves;
+    await store.destroy();
   }
 }
 

@@ -32,7 +32,9 @@ export class MovingShards {
 
   /** @param cuts prefixes of the workload's keys, which leave shard 0 before the workload starts */
   constructor(options: ClusterOptions, cuts: readonly string[]) {
-    this.store = new ShardedStore(SHARDS, options);
+    // Up to nine nodes share the machine, so they poll their files less often than in other tests.
+    const auth = { reloadMs: 1000, ...options.settings?.["auth"] };
+    this.store = new ShardedStore(SHARDS, { ...options, settings: { ...options.settings, auth } });
     this.#cuts = cuts;
     this.#keys = cuts;
   }
