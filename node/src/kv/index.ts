@@ -14,7 +14,7 @@ export {
 } from "./apply/apply.ts";
 export { hasPrefix } from "./apply/growth.ts";
 export { creatorOf, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply/lease.ts";
-export { locksOf } from "./apply/prepared.ts";
+export { excludes, hasRoomForPart, type Locks, locksOf, partBytes } from "./apply/prepared.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax } from "./apply/range-budget.ts";
 export { changesParticipant, isDeposed, withDeletes } from "./apply/sequencer.ts";

@@ -28,6 +28,7 @@ import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
 import { WritePacer } from "./moves/pacer.ts";
 import { readBatch } from "./moves/read-batch.ts";
+import { LockQueue } from "./ordering/lock-queue.ts";
 import { reserve } from "./ordering/sequencer.ts";
 import { type Proposal, Stamper, takesRevision } from "./ordering/stamper.ts";
 import type { QuotaUsage, ShardsOptions } from "./ports.ts";
@@ -52,6 +53,7 @@ export class Host implements LocalShard {
   readonly handlers: Handlers;
   readonly snapshots: OpenSnapshots;
   readonly #options: ShardsOptions;
+  readonly #locks: LockQueue;
   readonly #pacer: WritePacer;
   readonly #applied = new Signal();
   readonly #scanEnded = new Signal();
@@ -61,6 +63,7 @@ export class Host implements LocalShard {
   constructor(options: ShardsOptions, home: () => ShardClient) {
     this.#options = options;
     this.stamper = new Stamper(options, home, () => this.#applied.notify());
+    this.#locks = new LockQueue(options, this.stamper);
     this.#pacer = new WritePacer(options.runtime);
     const port = (): ReplicaPort => options.port(null);
     const load = new LoadMeter(options.runtime);
@@ -121,12 +124,13 @@ export class Host implements LocalShard {
   /** Wakes the waiting calls. Call it after each applied batch. */
   onApplied(): void {
     this.#applied.notify();
-    this.stamper.onApplied();
+    this.#locks.onApplied();
   }
 
   tick(): void {
     this.#applied.notify();
     this.stamper.tick();
+    this.#locks.tick();
     this.#pacer.tick();
     this.snapshots.tick();
   }
@@ -209,7 +213,7 @@ export class Host implements LocalShard {
   #propose(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
     const { command, writer } = proposal;
     const isOrdered = this.#isParticipant() && takesRevision(command);
-    if (isOrdered) return this.stamper.propose(proposal, deadlineMs);
+    if (isOrdered) return this.#locks.propose(proposal, deadlineMs);
     return this.#options.port(writer).propose(command, deadlineMs);
   }
 
@@ -228,7 +232,7 @@ export class Host implements LocalShard {
       throw new Error(`a ${command.type} can't be prepared`);
     const deadline = new Deadline(this.#options.runtime, deadlineMs);
     await this.#pacer.admit(command, deadline);
-    const result = await this.stamper.propose(request, deadline.leftMs, waits).catch((error) => {
+    const result = await this.#locks.propose(request, deadline.leftMs, waits).catch((error) => {
       // A prepared part has no effect by itself, so this call can be repeated.
       if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
       throw new ReplicaError("NO_LEADER", "it's unknown whether the part was prepared");

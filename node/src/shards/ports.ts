@@ -6,6 +6,7 @@ import type {
   PrefixUsage,
   ReplicaPort,
   ReplicaService,
+  ReplicaStatus,
   Runtime,
   SealingKeys,
   SnapshotSource,
@@ -64,6 +65,18 @@ export interface RenewalPage {
   /** The position from which the next request to this node continues listing token renewals. */
   readonly cursor: string;
   readonly hasMore: boolean;
+}
+
+/** What ordering a shard's writes needs from its node. */
+export interface ReplicaOptions
+  extends Pick<ShardsOptions, "shard" | "clusterId" | "runtime" | "log" | "onLeaseExpired"> {
+  driver(): Pick<ReplicaService, "reader" | "propose" | "readBarrier"> & {
+    position(): {
+      readonly raft: Pick<ReplicaStatus["raft"], "role" | "term">;
+      readonly state: ReplicaStatus["state"];
+    };
+  };
+  port(writer: ClientIdentity | null): Pick<ReplicaPort, "propose" | "readBarrier">;
 }
 
 export interface ShardsOptions {

@@ -33,13 +33,32 @@ function spanOf({ write }: Writes[number]): KeySpan {
   return write.type === "put" ? { start: write.key, end: null } : write.range;
 }
 
+export type Locks = Pick<PreparedPart, "written" | "locked">;
+
 /** Returns the keys that a part writes, and those that it reads or writes. */
-export function locksOf(part: Part): Pick<PreparedPart, "written" | "locked"> {
+export function locksOf(part: Part): Locks {
   const written = part.writes.map(spanOf).map(toInterval);
   // Lock an idempotency record through its key, which every attempt of the request needs.
   if (part.mark?.key !== undefined) written.push(keyInterval(part.mark.key));
   const guarded = part.guards.map(({ comparison }) => toInterval(comparison.range));
   return { written: merged(written), locked: merged([...written, ...guarded]) };
+}
+
+/** Whether one of two parts writes a key that the other uses. */
+export function excludes(one: Locks, other: Locks): boolean {
+  return (
+    one.written.some((keys) => overlapsAny(other.locked, keys)) ||
+    one.locked.some((keys) => overlapsAny(other.written, keys))
+  );
+}
+
+/** Whether a shard that holds these parts can take another one of this size. */
+export function hasRoomForPart(
+  parts: readonly Pick<PartSummary, "bytes">[],
+  bytes: number,
+): boolean {
+  const totalBytes = parts.reduce((sum, one) => sum + one.bytes, bytes);
+  return parts.length === 0 || (parts.length < PARTS_MAX && totalBytes <= PARTS_BYTES_MAX);
 }
 
 /** Whether a prepared part has locked some of these keys, so that they can't be written. */
@@ -133,16 +152,12 @@ export function applyPrepare(to: Applying, step: Step<"prepare">): CommandResult
   const { parts } = ledgerOf(view.settings);
   const prepared = { type: "settings", revision: view.revision } as const;
   if (parts.some((one) => one.id === id)) return prepared;
-  const { written, locked } = locksOf(part);
-  const isWritten = (other: PreparedPart): boolean =>
-    locked.some((one) => overlapsAny(other.written, one));
-  if (isLocked(view, written) || view.parts().some(isWritten)) return failed(view, "LOCKED");
+  const locks = locksOf(part);
+  if (view.parts().some((other) => excludes(locks, other))) return failed(view, "LOCKED");
   const checked = checkPart(view, part);
   if ("type" in checked) return checked;
   const bytes = partBytes({ guards: part.guards, writes: checked.writes });
-  const totalBytes = parts.reduce((sum, one) => sum + one.bytes, bytes);
-  if (parts.length >= PARTS_MAX || (parts.length > 0 && totalBytes > PARTS_BYTES_MAX))
-    return failed(view, "LOCKED");
+  if (!hasRoomForPart(parts, bytes)) return failed(view, "LOCKED");
   const changed = checked.writes.map(({ write }) => write);
   const growth = part.growthMax === undefined ? [] : growthOf(view, part.growthMax, changed);
   const mark = part.mark && { mark: part.mark };

@@ -1,7 +1,7 @@
 /** Shard 0's side of ordering: it serves reservations, and gets its decisions to the other shards. */
 import { changesParticipant, isDeposed, participantOf, type Reservation } from "../../kv/index.ts";
 import { codeOf, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
-import type { ShardsOptions } from "../ports.ts";
+import type { ReplicaOptions, ShardsOptions } from "../ports.ts";
 import type { RequestOf, ResponseOf } from "../rpc/calls.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 
@@ -12,7 +12,7 @@ const CONFIRM_MS = 1000;
 
 /** Serves a leader's call for revisions. It has no effect but a gap if its response is lost. */
 export async function reserve(
-  options: ShardsOptions,
+  options: ReplicaOptions,
   { clusterId, reservation }: RequestOf<"reserve">,
   deadlineMs: number,
 ): Promise<ResponseOf<"reserve">> {
@@ -49,7 +49,7 @@ function withoutWrites(clusterId: string, reservation: Reservation): RequestOf<"
 
 /** Builds the response to a reservation that follows `revision`. */
 function grant(
-  options: ShardsOptions,
+  options: ReplicaOptions,
   { shard, count, applied, replacesTerm }: Reservation,
   revision: number,
 ): ResponseOf<"reserve"> {

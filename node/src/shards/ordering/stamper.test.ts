@@ -5,11 +5,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
 import { put } from "../../../testing/mvcc/state.ts";
 import type { Command, CommandResult } from "../../kv/index.ts";
-import { toTerm } from "../../raft/index.ts";
+import { type RaftStatus, toLogIndex, toTerm } from "../../raft/index.ts";
 import { ReplicaError } from "../../replica/index.ts";
-import type { ShardsOptions } from "../ports.ts";
+import { createRealRuntime } from "../../server/real-runtime.ts";
+import type { ReplicaOptions } from "../ports.ts";
 import type { RequestOf } from "../rpc/calls.ts";
-import type { ShardClient } from "../rpc/shard-client.ts";
+import { LockQueue } from "./lock-queue.ts";
 import { reserve } from "./sequencer.ts";
 import { Stamper } from "./stamper.ts";
 
@@ -17,10 +18,11 @@ class World {
   readonly store = new ShardedStore("m");
   readonly shard = this.store.shard(1);
   readonly stamper: Stamper;
+  readonly locks: LockQueue;
   /** The number of revisions that each call to shard 0 asked for. */
   readonly calls: number[] = [];
   nowMs = 0;
-  role = "leader";
+  role: RaftStatus["role"] = "leader";
   /** Called with each response of shard 0, which waits for it. */
   onResponse = async (): Promise<void> => undefined;
   /** Called with each proposal of shard 1, before it's applied. */
@@ -36,19 +38,20 @@ class World {
       await this.onResponse();
       return response;
     };
-    const client = { call } as unknown as ShardClient;
+    const options = this.#optionsOf(1);
     this.stamper = new Stamper(
-      this.#optionsOf(1),
-      () => client,
+      options,
+      () => ({ call }),
       () => undefined,
     );
+    this.locks = new LockQueue(options, this.stamper);
   }
 
   write(command: Command, isPatient = true): Promise<CommandResult> {
-    return this.stamper.propose({ command, writer: null }, 1000, isPatient);
+    return this.locks.propose({ command, writer: null }, 1000, isPatient);
   }
 
-  #optionsOf(number: number): ShardsOptions {
+  #optionsOf(number: number): ReplicaOptions {
     const shard = this.store.shard(number);
     const replica = {
       reader: shard.reader,
@@ -56,19 +59,27 @@ class World {
         raft: { role: this.role, term: shard.term },
         state: shard.machine.summary,
       }),
-      readBarrier: () => (number > 0 ? this.onConfirm() : undefined),
+      readBarrier: async () => {
+        if (number > 0) await this.onConfirm();
+        return toLogIndex(0);
+      },
       propose: async (command: Command) => {
         if (number > 0) await this.onProposal(command);
         const result = shard.append(command);
-        if (number > 0) this.stamper.onApplied();
+        if (number > 0) this.locks.onApplied();
         return result;
       },
     };
     return {
       ...{ shard: number, clusterId: String(number).repeat(32) },
       ...{ driver: () => replica, port: () => replica },
-      runtime: { monotonicMs: () => this.nowMs, defer: queueMicrotask, fatal: assert.ifError },
-    } as unknown as ShardsOptions;
+      runtime: {
+        ...createRealRuntime(assert.fail),
+        monotonicMs: () => this.nowMs,
+        defer: queueMicrotask,
+      },
+      log: { info: () => undefined, warn: () => undefined },
+    };
   }
 }
 
@@ -158,7 +169,7 @@ test("a write to a locked key waits without calling shard 0, and follows the par
   const write = world.write(put("m", "v"));
   assert.ok(await isPending(write));
   const { length } = world.calls;
-  world.stamper.tick();
+  world.locks.tick();
   assert.deepEqual([await isPending(write), world.calls.length], [true, length]);
   const { revision } = world.store.commit(7);
   await world.stamper.barrier(1000);
@@ -175,8 +186,26 @@ test("a write to a locked key goes on after an abort, or fails at its deadline",
   assert.equal(outcomeOf(await freed), "put");
   assert.ok(await isPending(stuck));
   world.nowMs = 1000;
-  world.stamper.tick();
+  world.locks.tick();
   assert.equal(outcomeOf(await stuck), "LOCKED");
+});
+
+test("a write that waits for a lock fails without effect once its leader is deposed", async () => {
+  const world = new World();
+  world.store.prepare(1, 7, partOf(["m"]));
+  const write = world.write(put("m", "v"));
+  assert.ok(await isPending(write));
+  world.role = "follower";
+  world.locks.tick();
+  await assert.rejects(write, { code: "NO_LEADER" });
+});
+
+test("a part that is sent again doesn't wait for its own locks, even behind other writes", async () => {
+  const world = new World();
+  const step = { type: "prepare", id: 7, snapshot: 0, holdMs: 1, part: partOf(["m"]) } as const;
+  await world.write({ type: "shard", step });
+  assert.ok(await isPending(world.write(put("m", "v"))));
+  assert.equal(outcomeOf(await world.write({ type: "shard", step })), "settings");
 });
 
 test("a part that must not wait gives up on an undecided part's lock, but not on a committed one's", async () => {

@@ -23,13 +23,21 @@ import {
   ReplicaError,
   tolerate,
 } from "../../replica/index.ts";
-import type { ShardsOptions } from "../ports.ts";
-import type { Grant } from "../rpc/calls.ts";
-import type { ShardClient } from "../rpc/shard-client.ts";
+import type { ReplicaOptions } from "../ports.ts";
+import type { Grant, RequestOf, ResponseOf } from "../rpc/calls.ts";
 import { BACKGROUND_MS } from "../tasks.ts";
 
-/** Maximum number of requests that wait for shard 0 or for a lock. */
+/** Maximum number of requests that wait for shard 0. */
 const WAITING_MAX = 32_768;
+
+/** Shard 0, as far as a leader needs it. */
+export interface Home {
+  call(
+    method: "reserve",
+    request: RequestOf<"reserve">,
+    deadline: Deadline,
+  ): Promise<ResponseOf<"reserve">>;
+}
 
 interface Waiter<T> {
   readonly deadline: Deadline;
@@ -42,12 +50,7 @@ export interface Proposal {
   readonly writer: ClientIdentity | null;
 }
 
-interface Write extends Proposal, Waiter<CommandResult> {
-  /** Whether it waits for locks until its deadline. Otherwise only for decided parts. */
-  readonly isPatient: boolean;
-  /** Set while locks block it: its result, and the locks as `#locks` returned them. */
-  blocked: { readonly result: CommandResult; readonly locks: string } | null;
-}
+type Write = Proposal & Waiter<CommandResult>;
 
 /** What a leader remembers about its own proposals. */
 interface Tenure {
@@ -76,12 +79,10 @@ function watermarkOf({ command }: Write): number {
 export class Stamper {
   /** The highest revision that this node has closed. It stays valid after an election. */
   closed = 0;
-  readonly #options: ShardsOptions;
-  readonly #home: () => ShardClient;
+  readonly #options: ReplicaOptions;
+  readonly #home: () => Home;
   readonly #onClosed: () => void;
   #writes: Write[] = [];
-  /** The writes that locks have blocked. They join every round, but start none by themselves. */
-  #blocked: Write[] = [];
   #barriers: Waiter<void>[] = [];
   /** The requests of the call that is in flight. */
   #round: { readonly writes: Write[]; readonly barriers: Waiter<void>[] } | null = null;
@@ -90,23 +91,23 @@ export class Stamper {
   #isRunning = false;
 
   /** @param home returns shard 0. It throws if this shard hasn't joined a store. */
-  constructor(options: ShardsOptions, home: () => ShardClient, onClosed: () => void) {
+  constructor(options: ReplicaOptions, home: () => Home, onClosed: () => void) {
     this.#options = options;
     this.#home = home;
     this.#onClosed = onClosed;
   }
 
   /**
-   * Proposes a command, with a stamp if it takes a revision, and again while its keys are locked.
+   * Proposes a command, with a stamp if it takes a revision.
    * @throws ReplicaError NO_LEADER unless this node leads; SHARD_UNAVAILABLE without shard 0; or as
    * `ReplicaPort.propose`
    */
-  propose(proposal: Proposal, deadlineMs: number, isPatient = true): Promise<CommandResult> {
+  propose(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
     return new Promise((resolve, reject) => {
       this.#admit();
       const deadline = new Deadline(this.#options.runtime, deadlineMs);
       const { command, writer } = proposal;
-      const write = { command, writer, deadline, isPatient, blocked: null, resolve, reject };
+      const write = { command, writer, deadline, resolve, reject };
       if (takesRevision(command)) {
         this.#writes.push(write);
         this.#schedule();
@@ -124,41 +125,24 @@ export class Stamper {
     });
   }
 
-  /** Retries the blocked writes if the locks have changed. Call it after each applied batch. */
-  onApplied(): void {
-    if (this.#blocked.length === 0) return;
-    const locks = this.#locks();
-    if (this.#blocked.some(({ blocked }) => blocked?.locks !== locks)) this.#schedule();
-  }
-
   /** Ends the requests whose deadline has passed, and retries those that a backup has delayed. */
   tick(): void {
     const late = (): ReplicaError =>
       new ReplicaError("SHARD_UNAVAILABLE", "shard 0 is unavailable: it gave no revision in time");
-    for (const writes of [this.#writes, this.#blocked, this.#round?.writes ?? []])
-      for (const { blocked, resolve, reject } of takeExpired(writes))
-        if (blocked === null) reject(late());
-        else resolve(blocked.result);
-    for (const barriers of [this.#barriers, this.#round?.barriers ?? []])
-      for (const { reject } of takeExpired(barriers)) reject(late());
-    const isDeposed = this.#blocked.length > 0 && this.#term() === null;
-    if (this.#writes.length > 0 || isDeposed) this.#schedule();
+    const { writes = [], barriers = [] } = this.#round ?? {};
+    for (const queue of [this.#writes, this.#barriers, writes, barriers])
+      for (const { reject } of takeExpired<Waiter<never>>(queue)) reject(late());
+    if (this.#writes.length > 0) this.#schedule();
   }
 
   #admit(): void {
     if (this.#term() === null) throw notLeading();
-    if (this.#writes.length + this.#blocked.length + this.#barriers.length >= WAITING_MAX)
-      throw new ReplicaError("OVERLOADED", "too many requests wait for a revision or a lock");
+    if (this.#writes.length + this.#barriers.length >= WAITING_MAX)
+      throw new ReplicaError("OVERLOADED", "too many requests wait for a revision");
   }
 
   #state() {
     return this.#options.driver().position().state;
-  }
-
-  /** Returns a value that changes whenever a part is prepared or released. */
-  #locks(): string {
-    const parts = this.#state().settings.ledger?.parts ?? [];
-    return `${parts.length} ${parts.at(-1)?.index ?? 0}`;
   }
 
   /** Returns the term in which this node leads, or null. */
@@ -178,7 +162,7 @@ export class Stamper {
   async #run(): Promise<void> {
     while (this.#isDue) {
       this.#isDue = false;
-      const writes = [...this.#blocked.splice(0), ...this.#writes.splice(0)];
+      const writes = this.#writes.splice(0);
       const barriers = this.#barriers.splice(0);
       if (writes.length + barriers.length === 0) break;
       this.#round = { writes, barriers };
@@ -199,7 +183,7 @@ export class Stamper {
     if (this.#tenure.term !== term)
       this.#tenure = { term, settled: Promise.resolve(), unknown: 0, proposed: 0 };
     const tenure = this.#tenure;
-    const count = writes.filter(({ command }) => takesRevision(command)).length;
+    const count = writes.length;
     const watermark = writes.reduce((most, one) => Math.max(most, watermarkOf(one)), 0);
     const grant = await this.#reserve({ term, count, watermark });
     if (this.#term() !== term) throw notLeading();
@@ -215,15 +199,9 @@ export class Stamper {
     }
     let { revision } = grant;
     for (const write of writes) {
-      const { command, blocked } = write;
-      if (blocked !== null && after === 0 && blocked.locks === this.#locks()) {
-        if (write.isPatient) this.#blocked.push(write);
-        else write.resolve(blocked.result);
-      } else if (takesRevision(command)) {
-        revision += 1;
-        const sent = this.#send(write, stamped(command, { term, revision, after }), tenure);
-        tenure.settled = tenure.settled.then(() => sent);
-      } else void this.#send(write, command, tenure);
+      revision += 1;
+      const sent = this.#send(write, stamped(write.command, { term, revision, after }), tenure);
+      tenure.settled = tenure.settled.then(() => sent);
     }
   }
 
@@ -269,15 +247,8 @@ export class Stamper {
 
   async #send(write: Write, command: Command, tenure: Tenure): Promise<void> {
     try {
-      const { writer, deadline, blocked, isPatient } = write;
-      const result = await this.#options.port(writer).propose(command, deadline.leftMs);
-      const isLocked = result.type === "failed" && result.code === "LOCKED";
-      if (!isLocked || (blocked !== null && !isPatient)) return write.resolve(result);
-      // The locks may be gone by now, or be decided already. So the first retry needs no change.
-      const isFree = blocked === null || this.#state().settings.ledger?.parts.length === 0;
-      write.blocked = { result, locks: isFree ? "" : this.#locks() };
-      this.#blocked.push(write);
-      if (isFree) this.#schedule();
+      const { writer, deadline } = write;
+      write.resolve(await this.#options.port(writer).propose(command, deadline.leftMs));
     } catch (error) {
       if (command.type === "stamped" && codeOf(error) === "OUTCOME_UNKNOWN")
         tenure.unknown = Math.max(tenure.unknown, command.stamp.revision);

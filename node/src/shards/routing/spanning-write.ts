@@ -43,6 +43,8 @@ const HOLD_DOUBLINGS_MAX = 5;
 const BACKOFF_MS_MAX = 50;
 /** A part's failures that other writes cause. A missing key still existed at the snapshot. */
 const CONFLICTS: readonly CommandFailure[] = ["CONFLICT", "LOCKED", "KEY_NOT_FOUND"];
+/** The failures that aren't stored under an idempotency key, so that a retry can succeed. */
+const TRANSIENT: readonly CommandFailure[] = ["DEMOTED", "LOCKED"];
 
 export interface Router {
   readonly options: ShardsOptions;
@@ -72,6 +74,9 @@ export class SpanningWrite {
   #conflicts = 0;
   #hasMissedLease = false;
   #holdMs: number;
+  /** The shards that may hold a part of the current attempt, and when the first one voted. */
+  #asked = new Set<ShardClient>();
+  #votedAtMs: number | null = null;
 
   constructor(router: Router, request: SpanningRequest) {
     this.#router = router;
@@ -102,7 +107,7 @@ export class SpanningWrite {
     if (outcome?.result.type !== "failed") return outcome;
     const { code } = outcome.result;
     if (code === "WRONG_SHARD") return null;
-    const isFinal = mark !== undefined && code !== "DEMOTED" && !isRetriedByProposer(code);
+    const isFinal = mark !== undefined && !TRANSIENT.includes(code) && !isRetriedByProposer(code);
     if (isFinal) return await decide({ type: "reject", code });
     // A shard that rejects its part reports its own revision, which may be far behind.
     return this.#failure(code, Math.max(revision, outcome.result.revision));
@@ -161,10 +166,11 @@ export class SpanningWrite {
     const others = [...parts].filter(([{ number }]) => number > 0);
     for (const [shard] of others) if (shard.isDown) throw shard.unavailable();
     const id = Math.floor(runtime.random() * 2 ** 52);
-    const startedMs = runtime.monotonicMs();
+    const waits = this.#conflicts > 0 || others.length === 1;
+    [this.#asked, this.#votedAtMs] = [new Set(), null];
     let mayHaveCommitted = false;
     try {
-      const prepared = await this.#prepareAll(others, { id, snapshot });
+      const prepared = await this.#prepareAll(others, { id, snapshot }, waits);
       // Report a stored result first, since an earlier attempt's changes can make the others fail.
       const ended = prepared.filter((one) => "result" in one);
       let outcome = ended.find(({ result }) => result.type === "repeated") ?? ended[0];
@@ -174,13 +180,16 @@ export class SpanningWrite {
         outcome = { result: await this.#decide(step), shard: topology.home };
         mayHaveCommitted = outcome.result.type !== "failed" && outcome.result.type !== "repeated";
       }
-      return await this.#afterAttempt(outcome, runtime.monotonicMs() - startedMs);
+      const { result } = outcome;
+      // A part that has waited for its locks in vain has used up most of the deadline.
+      if (result.type !== "failed" || (result.code === "LOCKED" && waits)) return outcome;
+      return this.#startsOver(result.code) ? null : outcome;
     } catch (error) {
       mayHaveCommitted = codeOf(error) === "OUTCOME_UNKNOWN";
       throw error;
     } finally {
       if (!mayHaveCommitted)
-        for (const [shard] of others) shard.step({ type: "abort", id }).catch(tolerate);
+        for (const shard of this.#asked) shard.step({ type: "abort", id }).catch(tolerate);
     }
   }
 
@@ -190,22 +199,25 @@ export class SpanningWrite {
     return this.#router.topology.home.call("propose", { command, writer }, deadline);
   }
 
-  /** Turns a conflict with another write into a new attempt. */
-  async #afterAttempt(outcome: NonNullable<Outcome>, tookMs: number): Promise<Outcome> {
-    const { result } = outcome;
-    if (result.type !== "failed") return outcome;
+  /** Reports whether another write may have caused a failure, and gets ready for a new attempt. */
+  #startsOver(code: CommandFailure): boolean {
     // If a lease has ended since the snapshot, the comparisons may now choose the other branch.
-    if (result.code === "LEASE_NOT_FOUND" && !this.#hasMissedLease) {
+    if (code === "LEASE_NOT_FOUND" && !this.#hasMissedLease) {
       this.#hasMissedLease = true;
-      return null;
+      return true;
     }
-    if (!CONFLICTS.includes(result.code)) return outcome;
+    if (!CONFLICTS.includes(code)) return false;
+    const { options } = this.#router;
+    const nowMs = options.runtime.monotonicMs();
+    const heldMs = nowMs - (this.#votedAtMs ?? nowMs);
+    // A part's time begins a little before its vote arrives.
+    const isSlow = 2 * heldMs > this.#holdMs;
     // A quota's conflict needs a new proposal, which only the caller can build.
-    if (result.code === "CONFLICT" && "growthMax" in this.#request.command) return outcome;
+    if (code === "CONFLICT" && "growthMax" in this.#request.command && !isSlow) return false;
     this.#conflicts += 1;
-    const holdMsMax = freezeMsOf(this.#router.options) * 2 ** HOLD_DOUBLINGS_MAX;
-    if (tookMs > this.#holdMs) this.#holdMs = Math.min(holdMsMax, Math.ceil(2 * tookMs));
-    return null;
+    const holdMsMax = freezeMsOf(options) * 2 ** HOLD_DOUBLINGS_MAX;
+    if (isSlow) this.#holdMs = Math.min(holdMsMax, Math.ceil(4 * heldMs));
+    return true;
   }
 
   /** Waits before the next attempt. @throws ReplicaError DEADLINE_EXCEEDED */
@@ -226,9 +238,10 @@ export class SpanningWrite {
   async #prepareAll(
     parts: readonly (readonly [ShardClient, Part])[],
     attempt: { readonly id: number; readonly snapshot: number },
+    waits: boolean,
   ): Promise<readonly Prepared[]> {
     const { writer, deadline } = this.#request;
-    const waits = this.#conflicts > 0 || parts.length === 1;
+    const asked = this.#asked;
     const prepare = async ([shard, part]: readonly [ShardClient, Part]): Promise<Prepared> => {
       const puts = part.writes.flatMap(({ write }) =>
         write.type === "put" && typeof write.lease === "bigint"
@@ -240,8 +253,14 @@ export class SpanningWrite {
         await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
       const step = { type: "prepare", ...attempt, holdMs: this.#holdMs, part } as const;
       const command = { type: "shard", step } as const;
+      asked.add(shard);
       const { result, vote } = await shard.call("prepare", { command, writer, waits }, deadline);
-      return vote === null ? { shard, result } : { shard, vote };
+      if (vote === null) {
+        asked.delete(shard);
+        return { shard, result };
+      }
+      this.#votedAtMs ??= this.#router.options.runtime.monotonicMs();
+      return { shard, vote };
     };
     if (!waits) return await Promise.all(parts.map(prepare));
     const prepared: Prepared[] = [];

@@ -1,0 +1,86 @@
+/** Tests that writes over several shards stay fair and cheap while many clients want their keys. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
+import { put } from "../../../testing/mvcc/state.ts";
+import { deleteRange, putIf, putOf, version } from "../../../testing/shards/commands.ts";
+import { kindOf, MemoryShards } from "../../../testing/shards/memory-shards.ts";
+import type { Command } from "../../kv/index.ts";
+import { codeOf, sleep } from "../../replica/index.ts";
+
+function times<T>(length: number, start: (client: number) => Promise<T>): Promise<readonly T[]> {
+  return Promise.all(Array.from({ length }, (_, client) => start(client)));
+}
+
+function countOf(log: readonly string[], kind: string): number {
+  return log.filter((one) => one === kind).length;
+}
+
+/** Sends a write while some clients, whose requests overlap in time, repeat theirs. */
+async function outcomeAmid(busy: (client: number) => Command, write: Command): Promise<string> {
+  const store = await MemoryShards.start();
+  const { runtime } = store;
+  store.at(0).onProposal = (one) =>
+    kindOf(one) === "commit" && sleep(runtime, 20 * runtime.random());
+  let isOver = false;
+  const clients = times(6, async (client) => {
+    await sleep(runtime, client);
+    while (!isOver) assert.equal(outcomeOf(await store.write(busy(client))), "transaction");
+  });
+  await store.run(sleep(runtime, 20));
+  const outcome = await store.run(store.write(write, 300).then(outcomeOf, codeOf));
+  isOver = true;
+  await store.run(clients);
+  return outcome;
+}
+
+test("writes to the same keys of two shards all succeed, with a few log entries each", async () => {
+  const store = await MemoryShards.start();
+  const results = await store.run(times(50, () => store.write(putIf([], "1/a", "2/a"))));
+  assert.deepEqual(new Set(results.map(outcomeOf)), new Set(["transaction"]));
+  assert.equal(await store.run(store.versionOf("2/a")), 50);
+  assert.ok(countOf(store.at(1).log, "prepare") <= 150, `${countOf(store.at(1).log, "prepare")}`);
+});
+
+test("transactions that keep comparing a key don't starve a write to it", async () => {
+  const reader = (client: number) => putIf([version("1/a", "<", 9)], `2/${client}`);
+  assert.equal(await outcomeAmid(reader, put("1/a", "v")), "put");
+  assert.equal(await outcomeAmid(reader, putIf([], "1/a", "2/a")), "transaction");
+});
+
+test("small writes don't starve a delete of their range, or a write that needs all space for parts", async () => {
+  const small = (client: number) => putIf([], `1/${client}`, `2/${client}`);
+  assert.equal(await outcomeAmid(small, deleteRange("1/", "3")), "deleted");
+  const large = putOf("1/large", { value: new Uint8Array(9 * 2 ** 20) });
+  assert.equal(
+    await outcomeAmid(small, { ...putIf([]), success: [large, putOf("a")] }),
+    "transaction",
+  );
+});
+
+test("the losers of a compare-and-swap learn of it together, not one commit after another", async () => {
+  const store = await MemoryShards.start();
+  const startMs = store.runtime.monotonicMs();
+  const swap = putIf([version("1/a", "=", 0)], "1/a", "a");
+  const writes = times(100, async (client) => {
+    await sleep(store.runtime, client === 0 ? 0 : 1);
+    return await store.write(swap);
+  });
+  const results = await store.run(writes);
+  assert.equal(results.filter((one) => one.type === "transaction" && one.succeeded).length, 1);
+  assert.ok(store.runtime.monotonicMs() - startMs < 50);
+});
+
+test("if a queue outlasts the deadline, writes still commit at full rate, and the rest has no effect", async () => {
+  const store = await MemoryShards.start();
+  const endMs = store.runtime.monotonicMs() + 250;
+  const outcomes: string[] = [];
+  const clients = times(30, async () => {
+    while (store.runtime.monotonicMs() < endMs)
+      outcomes.push(await store.write(putIf([], "1/a", "2/a"), 50).then(outcomeOf, codeOf));
+  });
+  await store.run(clients);
+  assert.deepEqual(new Set(outcomes), new Set(["transaction", "LOCKED"]));
+  assert.equal(await store.run(store.versionOf("1/a")), countOf(outcomes, "transaction"));
+  assert.ok(countOf(outcomes, "transaction") > 50, `${countOf(outcomes, "transaction")}`);
+});
