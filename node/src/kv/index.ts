@@ -16,11 +16,11 @@ export { hasPrefix } from "./apply/growth.ts";
 export { creatorOf, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply/lease.ts";
 export { excludes, hasRoomForPart, type Locks, locksOf, partBytes } from "./apply/prepared.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
-export { deletionBytesMax } from "./apply/range-budget.ts";
+export { deletionBytesMax, NO_RANGE_LIMITS } from "./apply/range-budget.ts";
 export { changesParticipant, isDeposed, withDeletes } from "./apply/sequencer.ts";
 export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";
-export { COMPARED_KEYS_MAX, holdsFor, satisfies } from "./apply/transaction.ts";
+export { COMPARED_KEYS_MAX, comparedKeysOf, holdsFor, satisfies } from "./apply/transaction.ts";
 export { archiveStateFormat, changesData, settingsAfterTerm, TIMELINE_ORIGINS } from "./archive.ts";
 export { FEATURE_VERSION, FIRST_SETTINGS, isSameKey, settingsAfter } from "./cluster-settings.ts";
 export {

@@ -775,6 +775,8 @@ export interface LeaseUse extends HostedLease {
 export interface Vote {
   /** The number of keys that the part changes. */
   readonly changes: number;
+  /** How much of the write's `bytesMax` the part uses. */
+  readonly rangeBytes: number;
   readonly leases: readonly LeaseUse[];
   /** How much the part adds under each prefix of its `growthMax`. */
   readonly growth: readonly Growth[];

@@ -7,7 +7,6 @@ import {
   type Command,
   type CommandResult,
   type KvRecord,
-  leasedPuts,
   toBound,
   toRevision,
 } from "../../../node/src/kv/index.ts";
@@ -66,8 +65,6 @@ function describe(command: Command): string {
 }
 
 function explains({ keys, leases }: Moment, { command, result }: Observation): boolean {
-  if (result.type === "failed" && result.code === "LEASE_NOT_FOUND")
-    return leasedPuts(command).some(({ lease }) => !leases.has(lease));
   const state = new ReferenceState();
   for (const [key, record] of keys) state.keys.set(key, record);
   for (const [lease, index] of leases) state.leases.set(lease, index);

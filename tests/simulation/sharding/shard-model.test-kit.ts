@@ -75,7 +75,7 @@ export function checkOwners(models: readonly ShardModel[], oracle: Oracle): void
   }
 }
 
-/** The failures after which a write is sent again, or its client is told that it had no effect. */
+/** The failures that have no effect and aren't stored as a result, so the write can be repeated. */
 export const NO_DECISION: readonly string[] = ["WRONG_SHARD", "DEMOTED", "LOCKED"];
 
 export class ShardModel implements StateView, EffectSink {
@@ -286,9 +286,9 @@ export class ShardModel implements StateView, EffectSink {
     if (command.type !== "shard" || !("part" in command.step)) return requestIdOf(command);
     const { attempts } = this.#options.oracle;
     const { type, id, part } = command.step;
-    const requestId = requestIdOfPart(part) ?? attempts.get(id);
-    if (requestId !== undefined) attempts.set(id, requestId);
-    return type === "commit" ? (requestId ?? null) : null;
+    const requestId = attempts.get(id) ?? requestIdOfPart(part);
+    if (requestId !== null) attempts.set(id, requestId);
+    return type === "commit" ? requestId : null;
   }
 
   #change(bytes: Uint8Array, revision: Revision, record: KvRecord | undefined): void {

@@ -127,6 +127,17 @@ test("a committed part is applied even after its range was frozen, and the freez
   assert.equal(store.shard(1).state.frozen?.settledAt, revision);
 });
 
+test("a freeze settles at the commit's revision even if the part changes no key, so that its result is copied", () => {
+  const store = new ShardedStore("m");
+  const move = store.beginMove(prefixInterval("m"), 1, 0);
+  const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16), key: "m" };
+  store.prepare(1, 7, partOf([], { mark }));
+  store.write(1, { type: "shard", step: { type: "freeze", move } });
+  const { revision } = store.commit(7);
+  store.deliver(1);
+  assert.equal(store.shard(1).state.frozen?.settledAt, revision);
+});
+
 test("a committed part is applied even after its shard became read-only", () => {
   const store = new ShardedStore("m");
   store.prepare(1, 7, partOf(["m"]));

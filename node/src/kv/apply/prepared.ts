@@ -18,7 +18,7 @@ import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
 import { growsTooMuch, growthOf } from "./growth.ts";
 import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
-import { rowsIn } from "./range-budget.ts";
+import { NO_RANGE_LIMITS, rowsIn } from "./range-budget.ts";
 import { failed, nextRevision, type StateView } from "./state.ts";
 import { Plan } from "./transaction.ts";
 
@@ -71,16 +71,17 @@ export function isLocked(view: StateView, intervals: readonly Interval[]): boole
 export function checkPart(
   view: StateView,
   part: Part,
-): CommandResult | Pick<PreparedPart, "writes" | "changes" | "written" | "locked"> {
+): CommandResult | Pick<PreparedPart, "writes" | "changes" | "rangeBytes" | "written" | "locked"> {
   const { sharding } = view.settings;
   const locks = locksOf(part);
   if (sharding === undefined || !locks.locked.every((one) => acceptsWrites(sharding, one)))
     return failed(view, "WRONG_SHARD");
   const record = part.mark === undefined ? null : view.recordOf(part.mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
-  const plan = new Plan(view, part);
+  // The router has already counted the compared keys against the write's limit.
+  const [guards, plan] = [new Plan(view, NO_RANGE_LIMITS), new Plan(view, part)];
   for (const { comparison, holds } of part.guards) {
-    const outcome = plan.holds(comparison);
+    const outcome = guards.holds(comparison);
     if (outcome !== holds) return failed(view, typeof outcome === "string" ? outcome : "CONFLICT");
   }
   for (const { write } of part.writes) {
@@ -95,7 +96,12 @@ export function checkPart(
     return failed(view, "CONFLICT");
   const writes = plan.writes.map((write, at) => ({ sub: part.writes[at]?.sub ?? 0, write }));
   const puts = plan.writes.filter(({ type }) => type === "put").length;
-  return { ...locks, writes, changes: puts + plan.deletedKeys };
+  return {
+    ...locks,
+    writes,
+    changes: puts + plan.budget.deletedKeys,
+    rangeBytes: plan.budget.usedBytes,
+  };
 }
 
 /** Applies checked writes at the next revision. */
@@ -171,7 +177,10 @@ export function applyFinish(to: Applying, { id, result }: Step<"finish">): Comma
   const { view, sink } = to;
   const part = view.parts().find((one) => one.id === id);
   if (part === undefined) return failed(view, "CONFLICT");
+  const revision = nextRevision(view);
   applyWrites(to, part.writes);
+  // Take the revision before a freeze settles, so that a move's last batch has the stored result.
+  if (view.revision < revision) sink.skipTo(revision, { keepsHistory: true });
   if (part.mark !== undefined) sink.remember(part.mark, result);
   return releaseParts(to, (one) => one.id === id);
 }

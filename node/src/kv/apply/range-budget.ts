@@ -9,6 +9,8 @@ import type { StateView } from "./state.ts";
 /** The overhead of a row in bytes, not counting its key. */
 const ROW_BYTES = 24;
 
+export const NO_RANGE_LIMITS: RangeLimits = { keysMax: 2 ** 32 - 1, bytesMax: 2 ** 32 - 1 };
+
 /** Returns the existing records of a single key or a key range, in order. */
 export function rowsIn(view: StateView, span: KeySpan): ReturnType<StateView["range"]> {
   const { start, end } = span;
@@ -34,12 +36,13 @@ export function deletionBytesMax(key: Uint8Array): number {
 export class RangeBudget {
   /** The number of keys that `delete` has counted. */
   deletedKeys = 0;
+  usedBytes = 0;
   #keysLeft: number;
-  #bytesLeft: number;
+  readonly #bytesMax: number;
 
   constructor({ keysMax, bytesMax }: RangeLimits) {
     this.#keysLeft = keysMax;
-    this.#bytesLeft = bytesMax;
+    this.#bytesMax = bytesMax;
   }
 
   /** Counts one key read against the command's range budget. Returns false if it's exceeded. */
@@ -50,16 +53,16 @@ export class RangeBudget {
 
   /** Charges a stored value that is written again. Returns false if that exceeds the budget. */
   copy(value: Uint8Array): boolean {
-    this.#bytesLeft -= value.length;
-    return this.#bytesLeft >= 0;
+    this.usedBytes += value.length;
+    return this.usedBytes <= this.#bytesMax;
   }
 
   /** Counts the deletion of a key range against the size limits. Returns false if it's too big. */
   delete(view: StateView, span: KeySpan): boolean {
     for (const { key, record } of rowsIn(view, span)) {
-      this.#bytesLeft -= deletionBytes(key, record);
+      this.usedBytes += deletionBytes(key, record);
       this.deletedKeys += 1;
-      if (!this.read() || this.#bytesLeft < 0) return false;
+      if (!this.read() || this.usedBytes > this.#bytesMax) return false;
     }
     return true;
   }

@@ -32,8 +32,12 @@ import { type EffectSink, failed, nextRevision, type StateView } from "./state.t
  * other writes wait. Unlike with a delete, a client can repeat this on the same keys.
  */
 export const COMPARED_KEYS_MAX = 50_000;
-/** For a transaction's limit on compared keys, each this many bytes of a key count as one more. */
 const BYTES_PER_COMPARED_KEY = 256;
+
+/** Returns what a key counts against `COMPARED_KEYS_MAX`. A long key counts as several. */
+export function comparedKeysOf(key: Uint8Array): number {
+  return 1 + Math.floor(key.length / BYTES_PER_COMPARED_KEY);
+}
 
 /**
  * Applies a committed transaction. It can fail like a batch of puts, with the code of a `reject`
@@ -74,12 +78,12 @@ export class Plan {
   readonly writes: (PutOperation | { readonly type: "delete"; readonly range: KeySpan })[] = [];
   readonly #written = new WriteSet();
   readonly #view: StateView;
-  readonly #budget: RangeBudget;
+  readonly budget: RangeBudget;
   #comparedKeys = 0;
 
   constructor(view: StateView, limits: RangeLimits) {
     this.#view = view;
-    this.#budget = new RangeBudget(limits);
+    this.budget = new RangeBudget(limits);
   }
 
   /** Returns whether all comparisons held, or why the transaction fails. */
@@ -100,13 +104,8 @@ export class Plan {
   /** Counts the keys that the transaction would delete. Returns false if they exceed the limits. */
   chargeDeletes(): boolean {
     return this.writes.every(
-      (write) => write.type === "put" || this.#budget.delete(this.#view, write.range),
+      (write) => write.type === "put" || this.budget.delete(this.#view, write.range),
     );
-  }
-
-  /** The number of keys that `chargeDeletes` has counted. */
-  get deletedKeys(): number {
-    return this.#budget.deletedKeys;
   }
 
   /** Adds a put or a delete. Returns why it fails, or null. */
@@ -118,8 +117,8 @@ export class Plan {
   holds(comparison: Comparison): boolean | CommandFailure {
     let keys = 0;
     for (const { key, record } of rowsIn(this.#view, comparison.range)) {
-      this.#comparedKeys += 1 + Math.floor(key.length / BYTES_PER_COMPARED_KEY);
-      if (this.#comparedKeys > COMPARED_KEYS_MAX || !this.#budget.read()) return "RANGE_TOO_LARGE";
+      this.#comparedKeys += comparedKeysOf(key);
+      if (this.#comparedKeys > COMPARED_KEYS_MAX || !this.budget.read()) return "RANGE_TOO_LARGE";
       keys += 1;
       if (comparison.target === "value") {
         if (record.modRevision > comparison.revision) return "CONFLICT";
@@ -153,7 +152,7 @@ export class Plan {
     if (!this.#written.put(put)) return "DUPLICATE_KEY";
     if (put.keepsValue && previous !== undefined && previous.modRevision !== put.valueRevision) {
       const value = previous.value ?? this.#view.detachedValue(put.key, previous.modRevision);
-      if (!this.#budget.copy(value)) return "RANGE_TOO_LARGE";
+      if (!this.budget.copy(value)) return "RANGE_TOO_LARGE";
       this.writes.push({ ...put, value });
     } else this.writes.push(put);
     return null;

@@ -54,7 +54,7 @@ const hosted = { lease: big64, grantRevision: u64 };
 const leaseUses = list(struct<LeaseUse>({ ...hosted, deletes: u32, isRequired: flag }));
 const deletion = { range: spanFormat };
 const mark = or(markFormat, undefined);
-const vote = { changes: u64, leases: leaseUses, growth };
+const vote = { changes: u64, rangeBytes: u32, leases: leaseUses, growth };
 const reservation = {
   shard: u8,
   term: u64,

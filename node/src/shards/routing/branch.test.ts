@@ -7,7 +7,6 @@ import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
 import { outcomeOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
 import { assertSame, bytes, EVERYTHING, put, remove } from "../../../testing/mvcc/state.ts";
 import {
-  allComparisons,
   byStart,
   type Command,
   type CommandResult,
@@ -113,17 +112,15 @@ test("a write over shards has the same result, records and order of events as on
     }
     for (let round = 0; round < 600; round += 1) {
       const { revision } = store.home;
-      const drawn = drawChange(draw, revision);
-      if (drawn.type !== "transaction" && drawn.type !== "batch" && drawn.type !== "deleteRange")
+      const command = drawChange(draw, revision);
+      if (
+        command.type !== "transaction" &&
+        command.type !== "batch" &&
+        command.type !== "deleteRange"
+      )
         continue;
-      // Each shard has the limits to itself, so don't reach them.
-      const command = "keysMax" in drawn ? { ...drawn, keysMax: 1e4, bytesMax: 2 ** 20 } : drawn;
       const label = `seed ${seed}, round ${round}`;
       const result = (await attempt(store, command)) ?? assert.fail(label);
-      // The router checks all comparisons of values, even those after a failed comparison.
-      const compared = command.type === "transaction" ? allComparisons(command) : [];
-      if (outcomeOf(result) === "CONFLICT" && compared.some(({ target }) => target === "value"))
-        continue;
       skipTo(single, revision);
       const expected = single.apply(command);
       // Unlike one shard, shard 0 takes a revision even for deletes that find no key.
@@ -137,8 +134,8 @@ test("a write over shards has the same result, records and order of events as on
       assert.deepEqual(machine.summary.settings.ledger?.parts ?? [], []);
   }
   assert.deepEqual([...outcomes].sort(), [
-    ...["DUPLICATE_KEY", "KEY_NOT_FOUND", "LEASE_NOT_FOUND", "REVISION_IN_FUTURE"],
-    ...["batch", "deleted", "transaction"],
+    ...["CONFLICT", "DUPLICATE_KEY", "KEY_NOT_FOUND", "LEASE_NOT_FOUND", "RANGE_TOO_LARGE"],
+    ...["REVISION_IN_FUTURE", "batch", "deleted", "transaction"],
   ]);
 });
 

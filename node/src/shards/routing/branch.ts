@@ -7,11 +7,14 @@ import {
   type CommandFailure,
   type CommandResult,
   type Comparison,
+  comparedKeysOf,
   fromBound,
   type Guard,
   holdsFor,
   isEmptySpan,
   type KeySpan,
+  type MetadataComparison,
+  NO_RANGE_LIMITS,
   nextKey,
   type OrderedWrite,
   type RangeLimits,
@@ -34,6 +37,8 @@ export type SpanningCommand = Extract<
 
 /** What a write does at a snapshot. */
 export interface Branch extends RangeLimits {
+  /** How much of `keysMax` the comparisons have used. */
+  readonly comparedKeys: number;
   readonly guards: readonly Guard[];
   readonly writes: readonly OrderedWrite["write"][];
   /** The write's result, without its revision and its deleted keys. */
@@ -49,9 +54,20 @@ export interface Snapshot {
   route(range: KeySpan): readonly Piece[] | null;
 }
 
-const PAGE = { limit: 4096, bytesMax: 1024 * 1024, keysOnly: true, countMax: 0 } as const;
-/** A batch deletes only single keys, which the size of its request bounds. */
-const NO_LIMITS = { keysMax: 2 ** 32 - 1, bytesMax: 2 ** 32 - 1 };
+/** Some keys of a range, and the part of the range that follows them. */
+interface Page {
+  readonly rows: readonly KeyValue[];
+  readonly rest: KeySpan | null;
+}
+
+/** A comparison's outcome, and the guards that keep it. */
+interface Verdict {
+  readonly holds: boolean;
+  readonly guards: readonly Guard[];
+}
+
+const PAGE_KEYS = 4096;
+const PAGE = { bytesMax: 1024 * 1024, keysOnly: true, countMax: 0, window: "retained" } as const;
 const NO_REVISION = toRevision(0);
 
 /** Thrown when a write fails at the snapshot. */
@@ -69,20 +85,24 @@ export async function chooseBranch(
   command: SpanningCommand,
   snapshot: Snapshot,
 ): Promise<Branch | CommandFailure> {
-  const chooser = new Chooser(snapshot);
+  // A batch deletes only single keys, which the size of its request bounds.
+  const { keysMax, bytesMax } = command.type === "batch" ? NO_RANGE_LIMITS : command;
+  const chooser = new Chooser(snapshot, { keysMax, bytesMax });
   const { guards, writes } = chooser;
+  const branchOf = (result: CommandResult): Branch => {
+    return { keysMax, bytesMax, comparedKeys: chooser.comparedKeys, guards, writes, result };
+  };
   const revision = NO_REVISION;
   try {
     if (command.type === "transaction") {
       const succeeded = await chooser.add(command);
       const changes = writes.filter(({ type }) => type === "put").length;
-      const result = { type: "transaction", revision, succeeded, changes } as const;
-      return { keysMax: command.keysMax, bytesMax: command.bytesMax, guards, writes, result };
+      return branchOf({ type: "transaction", revision, succeeded, changes });
     }
     if (command.type === "deleteRange") {
-      const { start, end, keysMax, bytesMax } = command;
+      const { start, end } = command;
       chooser.addWrite({ type: "delete", range: { start, end } });
-      return { keysMax, bytesMax, guards, writes, result: { type: "deleted", revision, count: 0 } };
+      return branchOf({ type: "deleted", revision, count: 0 });
     }
     const { operations } = command;
     if (new Set(operations.map(({ key }) => toBound(key))).size < operations.length)
@@ -94,7 +114,7 @@ export async function chooseBranch(
       );
     }
     const puts = operations.filter(({ type }) => type === "put").length;
-    return { ...NO_LIMITS, guards, writes, result: { type: "batch", revision, puts, deletes: 0 } };
+    return branchOf({ type: "batch", revision, puts, deletes: 0 });
   } catch (error) {
     if (error instanceof Rejected) return error.code;
     throw error;
@@ -105,28 +125,31 @@ export async function chooseBranch(
 class Chooser {
   readonly guards: Guard[] = [];
   readonly writes: OrderedWrite["write"][] = [];
+  comparedKeys = 0;
   readonly #snapshot: Snapshot;
+  readonly #keysMax: number;
   readonly #written = new WriteSet();
-  #comparedKeys = 0;
+  #comparedWeight = 0;
 
-  constructor(snapshot: Snapshot) {
+  constructor(snapshot: Snapshot, { keysMax }: RangeLimits) {
     this.#snapshot = snapshot;
+    this.#keysMax = keysMax;
   }
 
   async add({ comparisons, success, failure }: Transaction): Promise<boolean> {
-    const failed = await this.#firstFailed(comparisons);
-    for (const one of failed < 0 ? success : failure) {
+    const succeeded = await this.#allHold(comparisons);
+    for (const one of succeeded ? success : failure) {
       if (one.type === "transaction") await this.add(one);
       else if (one.type === "reject") throw new Rejected(one.code);
       else if (one.type === "range") this.#checkRevision(one.revision);
       else {
         const needsKey = one.type === "put" && (one.mustExist || one.keepsValue);
-        if (needsKey && (await this.#rows({ start: one.key, end: null })).length === 0)
+        if (needsKey && (await this.#page({ start: one.key, end: null })).rows.length === 0)
           throw new Rejected("KEY_NOT_FOUND");
         this.addWrite(one);
       }
     }
-    return failed < 0;
+    return succeeded;
   }
 
   addWrite(write: OrderedWrite["write"]): void {
@@ -145,68 +168,97 @@ class Chooser {
     if (revision < this.#snapshot.compactRevision) throw new Rejected("REVISION_COMPACTED");
   }
 
-  /** Returns the index of the first comparison that doesn't hold, or -1, and guards that outcome. */
-  async #firstFailed(comparisons: readonly Comparison[]): Promise<number> {
-    const outcomes = await Promise.all(comparisons.map((one) => this.#evaluate(one)));
-    const failed = outcomes.findIndex(({ holds }) => !holds);
-    // One comparison that fails decides the branch, whatever happens to the others.
-    for (const { guards } of failed < 0 ? outcomes : outcomes.slice(failed, failed + 1))
-      for (const guard of guards) this.guards.push(guard);
-    return failed;
-  }
-
-  async #evaluate(comparison: Comparison) {
-    const { range } = comparison;
-    const rows = await this.#rows(range);
-    if (comparison.target === "value") {
-      const isChanged = rows.some(({ record }) => record.modRevision > comparison.revision);
-      if (isChanged || rows.length !== comparison.keys) throw new Rejected("CONFLICT");
-      return { holds: comparison.holds, guards: this.#unchanged(range, rows) };
+  /** Reports whether all comparisons hold, and guards that outcome. */
+  async #allHold(comparisons: readonly Comparison[]): Promise<boolean> {
+    // Read single keys all at once, but a range only if its comparison is reached.
+    const pages = await Promise.all(
+      comparisons.map(({ range }) => (range.end === null ? this.#page(range) : null)),
+    );
+    const { length } = this.guards;
+    for (const [at, comparison] of comparisons.entries()) {
+      const { holds, guards } = await this.#evaluate(comparison, pages[at] ?? null);
+      // One comparison that fails decides the branch, whatever happens to the others.
+      if (!holds) this.guards.length = length;
+      this.guards.push(...guards);
+      if (!holds) return false;
     }
-    const records = rows.length === 0 ? [undefined] : rows.map(({ record }) => record);
-    const holds = records.every((record) => holdsFor(comparison, record));
-    const guards = range.end === null ? [{ comparison, holds }] : this.#unchanged(range, rows);
-    return { holds, guards };
+    return true;
   }
 
-  /** Returns guards that hold while no key of a range changes, one for each owner's piece. */
-  #unchanged(range: KeySpan, rows: readonly KeyValue[]): readonly Guard[] {
+  /** @param first the first page of the compared keys, if it was read ahead */
+  async #evaluate(comparison: Comparison, first: Page | null): Promise<Verdict> {
+    const { range } = comparison;
+    const keys: string[] = [];
+    for (let page = first ?? (await this.#page(range)); ; ) {
+      for (const { key, record } of page.rows) {
+        this.#count(key);
+        keys.push(toBound(key));
+        if (comparison.target === "value") {
+          if (record.modRevision > comparison.revision) throw new Rejected("CONFLICT");
+        } else if (!holdsFor(comparison, record)) return failsFor(comparison, key);
+      }
+      if (page.rest === null) break;
+      page = await this.#page(page.rest);
+    }
+    if (comparison.target === "value" && keys.length !== comparison.keys)
+      throw new Rejected("CONFLICT");
+    const holds =
+      comparison.target === "value"
+        ? comparison.holds
+        : keys.length > 0 || holdsFor(comparison, undefined);
+    return { holds, guards: this.#guardsOf(comparison, keys) };
+  }
+
+  #count(key: Uint8Array): void {
+    this.comparedKeys += 1;
+    this.#comparedWeight += comparedKeysOf(key);
+    if (this.comparedKeys > this.#keysMax || this.#comparedWeight > COMPARED_KEYS_MAX)
+      throw new Rejected("RANGE_TOO_LARGE");
+  }
+
+  /** Guards each owner's piece of a comparison that has read all of its keys. */
+  #guardsOf(comparison: Comparison, keys: readonly string[]): readonly Guard[] {
     const { revision } = this.#snapshot;
-    const pieces = this.#snapshot.route(range);
+    const pieces = this.#snapshot.route(comparison.range);
     if (pieces === null) throw new Rejected("WRONG_SHARD");
-    const keys = rows.map(({ key }) => toBound(key));
-    return pieces.map(({ start, end }) => {
-      const own = range.end === null ? range : { start: fromBound(start), end: fromBound(end) };
+    return pieces.map(({ start, end }): Guard => {
+      const isSingle = comparison.range.end === null;
+      const range = isSingle ? comparison.range : { start: fromBound(start), end: fromBound(end) };
       const count = keys.filter((key) => start <= key && key < end).length;
-      const comparison = {
-        target: "value",
-        range: own,
-        holds: true,
-        keys: count,
-        revision,
-      } as const;
-      return { comparison, holds: true };
+      if (comparison.target !== "value") {
+        const holds = count > 0 || holdsFor(comparison, undefined);
+        // An empty range can fail in the same way as one with a key that fails.
+        if (holds || isSingle) return { comparison: { ...comparison, range }, holds };
+      }
+      const unchanged = { target: "value", range, holds: true, keys: count, revision } as const;
+      return { comparison: unchanged, holds: true };
     });
   }
 
-  async #rows(range: KeySpan): Promise<readonly KeyValue[]> {
+  async #page(range: KeySpan): Promise<Page> {
     const { reads, revision } = this.#snapshot;
-    const { end } = range;
-    if (isEmptySpan(range)) return [];
-    let rows: readonly KeyValue[] = [];
-    for (let start: Uint8Array | null = range.start; start !== null; ) {
-      const request = { ...PAGE, start, end: end ?? nextKey(start), revision } as const;
-      const page = await reads.scanAt({ ...request, window: "retained" }, revision);
-      // The snapshot was compacted meanwhile, so start over with a new one.
-      if (page.type === "failed") throw new Rejected("WRONG_SHARD");
-      this.#comparedKeys += page.rows.length;
-      if (this.#comparedKeys > COMPARED_KEYS_MAX) throw new Rejected("RANGE_TOO_LARGE");
-      rows = rows.concat(page.rows);
-      const last: KeyValue | undefined = page.more ? page.rows.at(-1) : undefined;
-      start = last === undefined ? null : nextKey(last.key);
-    }
-    return rows;
+    if (isEmptySpan(range)) return { rows: [], rest: null };
+    const { start, end } = range;
+    const bounds = end === null ? { end: nextKey(start), limit: 1 } : { end, limit: PAGE_KEYS };
+    const page = await reads.scanAt({ ...PAGE, start, ...bounds, revision }, revision);
+    // The snapshot was compacted meanwhile, so start over with a new one.
+    if (page.type === "failed") throw new Rejected("WRONG_SHARD");
+    const last = page.more && end !== null ? page.rows.at(-1) : undefined;
+    return { rows: page.rows, rest: last === undefined ? null : { start: nextKey(last.key), end } };
   }
+}
+
+/** Guards a comparison that fails for one of its keys. The other keys may then change freely. */
+function failsFor(comparison: MetadataComparison, key: Uint8Array): Verdict {
+  const range = { start: key, end: null };
+  const guards: Guard[] = [{ comparison: { ...comparison, range }, holds: false }];
+  // A key that is missing is no part of a range, though the comparison fails for it.
+  if (comparison.range.end !== null && !holdsFor(comparison, undefined))
+    guards.push({
+      comparison: { range, target: "version", operator: ">", operand: 0 },
+      holds: true,
+    });
+  return { holds: false, guards };
 }
 
 /** The `sub` numbers that the events of one write may use. Higher ones are for ends of leases. */

@@ -34,7 +34,7 @@ import { freezeMsOf } from "../moves/mover.ts";
 import type { ShardsOptions } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { type Branch, chooseBranch, type SpanningCommand, split } from "./branch.ts";
-import type { ShardedLeases } from "./leases.ts";
+import type { LeasedKey, ShardedLeases } from "./leases.ts";
 import type { Reads } from "./reads.ts";
 import type { Piece, Topology } from "./topology.ts";
 
@@ -72,7 +72,8 @@ export class SpanningWrite {
   readonly #router: Router;
   readonly #request: SpanningRequest;
   #conflicts = 0;
-  #hasMissedLease = false;
+  /** The leases of the last branch that failed because one of them was missing. */
+  #missedLeases = "";
   #holdMs: number;
   /** The shards that may hold a part of the current attempt, and when the first one voted. */
   #asked = new Set<ShardClient>();
@@ -119,7 +120,7 @@ export class SpanningWrite {
     const { topology, reads } = this.#router;
     if (command.type !== "transaction") return topology.revision;
     const spans = allComparisons(command).map(({ range }) => range);
-    let isPlain = spans.length === 0;
+    let isPlain = spans.length === 0 && command.failure.length === 0;
     for (const one of allOperations(command)) {
       const needsKey = one.type === "put" && (one.mustExist || one.keepsValue);
       if (needsKey) spans.push({ start: one.key, end: null });
@@ -134,8 +135,7 @@ export class SpanningWrite {
   }
 
   #failure(code: CommandFailure, revision: number): Outcome {
-    const result = { type: "failed", code, revision: toRevision(revision) } as const;
-    return { result: { ...result, current: toRevision(0) }, shard: this.#router.topology.home };
+    return { result: failed(code, revision), shard: this.#router.topology.home };
   }
 
   /** Returns each shard's part, in the order of the shards, or null if a key has no owner now. */
@@ -177,13 +177,15 @@ export class SpanningWrite {
       if (outcome === undefined) {
         const votes = prepared.flatMap((one) => ("vote" in one ? one.vote : []));
         const step = toCommit(branch, { id, snapshot, parts: [own, others], votes });
-        outcome = { result: await this.#decide(step), shard: topology.home };
+        const result =
+          step === null ? failed("RANGE_TOO_LARGE", snapshot) : await this.#decide(step);
+        outcome = { result, shard: topology.home };
         mayHaveCommitted = outcome.result.type !== "failed" && outcome.result.type !== "repeated";
       }
       const { result } = outcome;
       // A part that has waited for its locks in vain has used up most of the deadline.
       if (result.type !== "failed" || (result.code === "LOCKED" && waits)) return outcome;
-      return this.#startsOver(result.code) ? null : outcome;
+      return this.#startsOver(result.code, branch) ? null : outcome;
     } catch (error) {
       mayHaveCommitted = codeOf(error) === "OUTCOME_UNKNOWN";
       throw error;
@@ -200,11 +202,14 @@ export class SpanningWrite {
   }
 
   /** Reports whether another write may have caused a failure, and gets ready for a new attempt. */
-  #startsOver(code: CommandFailure): boolean {
+  #startsOver(code: CommandFailure, { writes }: Branch): boolean {
     // If a lease has ended since the snapshot, the comparisons may now choose the other branch.
-    if (code === "LEASE_NOT_FOUND" && !this.#hasMissedLease) {
-      this.#hasMissedLease = true;
-      return true;
+    if (code === "LEASE_NOT_FOUND") {
+      const before = this.#missedLeases;
+      this.#missedLeases = leasedPutsOf(writes)
+        .map(({ lease }) => lease)
+        .join();
+      return this.#missedLeases !== before;
     }
     if (!CONFLICTS.includes(code)) return false;
     const { options } = this.#router;
@@ -243,11 +248,7 @@ export class SpanningWrite {
     const { writer, deadline } = this.#request;
     const asked = this.#asked;
     const prepare = async ([shard, part]: readonly [ShardClient, Part]): Promise<Prepared> => {
-      const puts = part.writes.flatMap(({ write }) =>
-        write.type === "put" && typeof write.lease === "bigint"
-          ? { key: write.key, lease: write.lease }
-          : [],
-      );
+      const puts = leasedPutsOf(part.writes.map(({ write }) => write));
       // A part has no stamp, so the shard must apply the decision to host its leases first.
       if (puts.length > 0)
         await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
@@ -273,6 +274,10 @@ export class SpanningWrite {
   }
 }
 
+function failed(code: CommandFailure, revision: number): CommandResult {
+  return { type: "failed", code, revision: toRevision(revision), current: toRevision(0) };
+}
+
 interface Tally {
   readonly id: number;
   readonly snapshot: number;
@@ -280,12 +285,28 @@ interface Tally {
   readonly votes: readonly Vote[];
 }
 
-/** Builds the command that commits a write, from the votes of all other shards. */
-function toCommit({ result }: Branch, { id, snapshot, parts, votes }: Tally): ShardStep {
+function leasedPutsOf(writes: Branch["writes"]): readonly LeasedKey[] {
+  return writes.flatMap((write) =>
+    write.type === "put" && typeof write.lease === "bigint"
+      ? { key: write.key, lease: write.lease }
+      : [],
+  );
+}
+
+/**
+ * Builds the command that commits a write, from the votes of all other shards. Shard 0's part gets
+ * what they have left of the write's limits. @returns null if they have exceeded its range limits
+ */
+function toCommit(branch: Branch, { id, snapshot, parts, votes }: Tally): ShardStep | null {
+  const { result } = branch;
   const [own, others] = parts;
   const sum = (count: (vote: Vote) => number): number =>
     votes.reduce((total, vote) => total + count(vote), 0);
   const puts = others.flatMap(([, { writes }]) => writes).filter((one) => one.write.type === "put");
+  const deletes = sum(({ changes }) => changes) - puts.length;
+  const keysMax = Math.min(own.keysMax, branch.keysMax - branch.comparedKeys - deletes);
+  const bytesMax = own.bytesMax - sum(({ rangeBytes }) => rangeBytes);
+  if (keysMax < 0 || bytesMax < 0) return null;
   const growthMax = own.growthMax?.map(
     ({ prefix, keys, bytes }, at): Growth => ({
       prefix,
@@ -299,7 +320,7 @@ function toCommit({ result }: Branch, { id, snapshot, parts, votes }: Tally): Sh
     snapshot,
     shards: others.map(([{ number }]) => number),
     leases: votes.flatMap(({ leases }) => leases),
-    part: growthMax === undefined ? own : { ...own, growthMax },
-    result: withDeletes(result, result.revision, sum(({ changes }) => changes) - puts.length),
+    part: { ...own, keysMax, bytesMax, ...(growthMax && { growthMax }) },
+    result: withDeletes(result, result.revision, deletes),
   };
 }
