@@ -18,7 +18,7 @@ import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
 import { growsTooMuch, growthOf } from "./growth.ts";
 import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
-import { rowsIn } from "./range-budget.ts";
+import { NO_RANGE_LIMITS, rowsIn } from "./range-budget.ts";
 import { failed, nextRevision, type StateView } from "./state.ts";
 import { Plan } from "./transaction.ts";
 
@@ -33,13 +33,32 @@ function spanOf({ write }: Writes[number]): KeySpan {
   return write.type === "put" ? { start: write.key, end: null } : write.range;
 }
 
+export type Locks = Pick<PreparedPart, "written" | "locked">;
+
 /** Returns the keys that a part writes, and those that it reads or writes. */
-export function locksOf(part: Part): Pick<PreparedPart, "written" | "locked"> {
+export function locksOf(part: Part): Locks {
   const written = part.writes.map(spanOf).map(toInterval);
   // Lock an idempotency record through its key, which every attempt of the request needs.
   if (part.mark?.key !== undefined) written.push(keyInterval(part.mark.key));
   const guarded = part.guards.map(({ comparison }) => toInterval(comparison.range));
   return { written: merged(written), locked: merged([...written, ...guarded]) };
+}
+
+/** Whether one of two parts writes a key that the other uses. */
+export function excludes(one: Locks, other: Locks): boolean {
+  return (
+    one.written.some((keys) => overlapsAny(other.locked, keys)) ||
+    one.locked.some((keys) => overlapsAny(other.written, keys))
+  );
+}
+
+/** Whether a shard that holds these parts can take another one of this size. */
+export function hasRoomForPart(
+  parts: readonly Pick<PartSummary, "bytes">[],
+  bytes: number,
+): boolean {
+  const totalBytes = parts.reduce((sum, one) => sum + one.bytes, bytes);
+  return parts.length === 0 || (parts.length < PARTS_MAX && totalBytes <= PARTS_BYTES_MAX);
 }
 
 /** Whether a prepared part has locked some of these keys, so that they can't be written. */
@@ -52,16 +71,17 @@ export function isLocked(view: StateView, intervals: readonly Interval[]): boole
 export function checkPart(
   view: StateView,
   part: Part,
-): CommandResult | Pick<PreparedPart, "writes" | "changes" | "written" | "locked"> {
+): CommandResult | Pick<PreparedPart, "writes" | "changes" | "rangeBytes" | "written" | "locked"> {
   const { sharding } = view.settings;
   const locks = locksOf(part);
   if (sharding === undefined || !locks.locked.every((one) => acceptsWrites(sharding, one)))
     return failed(view, "WRONG_SHARD");
   const record = part.mark === undefined ? null : view.recordOf(part.mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
-  const plan = new Plan(view, part);
+  // The router has already counted the compared keys against the write's limit.
+  const [guards, plan] = [new Plan(view, NO_RANGE_LIMITS), new Plan(view, part)];
   for (const { comparison, holds } of part.guards) {
-    const outcome = plan.holds(comparison);
+    const outcome = guards.holds(comparison);
     if (outcome !== holds) return failed(view, typeof outcome === "string" ? outcome : "CONFLICT");
   }
   for (const { write } of part.writes) {
@@ -76,7 +96,12 @@ export function checkPart(
     return failed(view, "CONFLICT");
   const writes = plan.writes.map((write, at) => ({ sub: part.writes[at]?.sub ?? 0, write }));
   const puts = plan.writes.filter(({ type }) => type === "put").length;
-  return { ...locks, writes, changes: puts + plan.deletedKeys };
+  return {
+    ...locks,
+    writes,
+    changes: puts + plan.budget.deletedKeys,
+    rangeBytes: plan.budget.usedBytes,
+  };
 }
 
 /** Applies checked writes at the next revision. */
@@ -133,16 +158,12 @@ export function applyPrepare(to: Applying, step: Step<"prepare">): CommandResult
   const { parts } = ledgerOf(view.settings);
   const prepared = { type: "settings", revision: view.revision } as const;
   if (parts.some((one) => one.id === id)) return prepared;
-  const { written, locked } = locksOf(part);
-  const isWritten = (other: PreparedPart): boolean =>
-    locked.some((one) => overlapsAny(other.written, one));
-  if (isLocked(view, written) || view.parts().some(isWritten)) return failed(view, "LOCKED");
+  const locks = locksOf(part);
+  if (view.parts().some((other) => excludes(locks, other))) return failed(view, "LOCKED");
   const checked = checkPart(view, part);
   if ("type" in checked) return checked;
   const bytes = partBytes({ guards: part.guards, writes: checked.writes });
-  const totalBytes = parts.reduce((sum, one) => sum + one.bytes, bytes);
-  if (parts.length >= PARTS_MAX || (parts.length > 0 && totalBytes > PARTS_BYTES_MAX))
-    return failed(view, "LOCKED");
+  if (!hasRoomForPart(parts, bytes)) return failed(view, "LOCKED");
   const changed = checked.writes.map(({ write }) => write);
   const growth = part.growthMax === undefined ? [] : growthOf(view, part.growthMax, changed);
   const mark = part.mark && { mark: part.mark };
@@ -156,7 +177,10 @@ export function applyFinish(to: Applying, { id, result }: Step<"finish">): Comma
   const { view, sink } = to;
   const part = view.parts().find((one) => one.id === id);
   if (part === undefined) return failed(view, "CONFLICT");
+  const revision = nextRevision(view);
   applyWrites(to, part.writes);
+  // Take the revision before a freeze settles, so that a move's last batch has the stored result.
+  if (view.revision < revision) sink.skipTo(revision, { keepsHistory: true });
   if (part.mark !== undefined) sink.remember(part.mark, result);
   return releaseParts(to, (one) => one.id === id);
 }
