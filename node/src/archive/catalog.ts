@@ -18,7 +18,7 @@ import {
   segmentName,
   termOfWriter,
 } from "./names.ts";
-import { mergeRanges } from "./periods.ts";
+import { mergeRanges, pointsOf, thinned } from "./periods.ts";
 import type { ObjectStore } from "./ports.ts";
 
 /** A directory of segments, with their lowest and highest index. */
@@ -28,6 +28,8 @@ export interface LogDirectory {
   readonly last: number;
   /** The archived log ranges, without the segments that are marked as damaged or expired. */
   readonly ranges: readonly LogRange[];
+  /** Some of the segments' ends, including the last one of each range. */
+  readonly points: readonly RestorePoint[];
 }
 
 /** What an archive has of one shard. All lists are sorted, oldest first. */
@@ -115,6 +117,17 @@ export async function findLastSegment(
       if (segment.last >= (last?.last ?? 0)) last = segment;
   }
   return last;
+}
+
+/** Lists points of a shard's log, among them the last one that doesn't exceed a revision. */
+export async function listPoints(
+  store: ObjectStore,
+  { logDirectories, markers }: Catalog,
+  revision: number,
+): Promise<readonly RestorePoint[]> {
+  const known = logDirectories.flatMap(({ points }) => points);
+  const hour = logDirectories.find(({ points }) => points.some((one) => one.revision > revision));
+  return hour ? known.concat(pointsOf(await listHour(store, hour.path, markers))) : known;
 }
 
 /** Returns the highest log index in any archived object, usable or not. */
@@ -239,5 +252,8 @@ function summarize(
   if (oldest === undefined) return null;
   const last = segments.reduce((most, one) => Math.max(most, one.last), 0);
   const ranges = mergeRanges(segments.filter(isUsable));
-  return { path, first: oldest.first, last, ranges };
+  const points = ranges.flatMap((range) =>
+    thinned(pointsOf(segments.filter((one) => range.first <= one.last && one.last <= range.last))),
+  );
+  return { path, first: oldest.first, last, ranges, points };
 }

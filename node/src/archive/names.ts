@@ -20,6 +20,9 @@ const NUMBER_DIGITS = 16;
 /** The placeholder for an empty field in an object's name. */
 const NONE = "_";
 
+/** The revision of a segment that ends before the state which its leader had applied. */
+export const UNKNOWN_REVISION = 0;
+
 export interface NamedTimeline extends Timeline, StoreName {}
 
 /** Consecutive archived log entries, with the revision and time up to which they're complete. */

@@ -2,7 +2,7 @@
 
 import type { RestorablePeriod, RestorePoint, RestoreTarget } from "@kvcluster/protocol";
 import { describePoint } from "@kvcluster/protocol";
-import type { FullBackup, LogRange, StateSample } from "./names.ts";
+import { type FullBackup, type LogRange, type StateSample, UNKNOWN_REVISION } from "./names.ts";
 import { ArchiveError } from "./ports.ts";
 
 const BEGINNING: RestorePoint = { revision: 0, timeMs: 0 };
@@ -137,6 +137,35 @@ export function restrict(
     )
     .filter((one) => one.from.revision <= one.to.revision)
     .sort((one, other) => one.to.revision - other.to.revision);
+}
+
+/** Returns the point at the end of each segment that knows its revision, oldest first. */
+export function pointsOf(segments: readonly LogRange[]): readonly RestorePoint[] {
+  const exact = segments.filter(({ revision }) => revision !== UNKNOWN_REVISION);
+  return exact.sort((one, other) => one.last - other.last).map(pointOf);
+}
+
+/** Keeps the last points, and ever fewer of the earlier ones: about 20 of an hour's 3,600. */
+export function thinned(points: readonly RestorePoint[]): readonly RestorePoint[] {
+  const kept: RestorePoint[] = [];
+  for (let age = 1; age <= points.length; age = Math.ceil(age * 1.5))
+    kept.unshift(...points.slice(-age).slice(0, 1));
+  return kept;
+}
+
+/**
+ * Ends a sharded store's period at the last time at which shard 0 had no later revision. A
+ * time means shard 0's revision then, and another shard may be behind that although it has
+ * archived later times, for example while it can't reach shard 0.
+ * @param points any points of shard 0's log. With fewer, the period ends earlier
+ */
+export function endByHome(
+  { from, to }: RestorablePeriod,
+  points: readonly RestorePoint[],
+): RestorablePeriod {
+  const reached = points.filter(({ revision }) => revision <= to.revision);
+  const endMs = reached.reduce((most, { timeMs }) => Math.max(most, timeMs), 0);
+  return { from, to: { ...to, timeMs: Math.min(to.timeMs, endMs || from.timeMs - 1) } };
 }
 
 /** The periods that can be restored both by revision and by time. */

@@ -102,13 +102,6 @@ export class Restores {
       coverage.count(`restores to ${wanted.type}`);
       return records;
     } catch (error) {
-      // A time means shard 0's revision at that time, which another shard may not have archived.
-      const revision = this.#revisionAtTime;
-      const isAhead =
-        revision !== null &&
-        this.#truth.shards.length > 1 &&
-        !store.periods.some((one) => system.archive.includes(one, { type: "revision", revision }));
-      if (isAhead && codeOf(error) === "ARCHIVE_GAP") return new Map();
       if (codeOf(error) === "") throw error;
       throw new Violation(
         PROPERTIES.restorable,
@@ -143,6 +136,9 @@ export class Restores {
       (await build(catalog, until)).machine.summary;
     const request = { archive: this.#archive, store, target, replay };
     const layout = await system.archive.readLayout(request);
+    const [end, revision] = [layout[0]?.target, this.#revisionAtTime ?? 0];
+    const isCut = this.areClocksRight && end?.type === "revision" && end.revision < revision;
+    assertProperty(!isCut, PROPERTIES.exact, () => `${JSON.stringify(end)} is before ${revision}`);
     if (layout.length > 1 && states.size < layout.length) coverage.count("layouts from samples");
     const restored = new Map<string, KvRecord>();
     const owners: string[] = [];

@@ -24,7 +24,7 @@ function mapOf(count: number): ShardMap {
 /** Restores shards that have these final states. Shard 0 reaches `revision` at the target. */
 async function layoutOf(states: readonly Partial<ShardState>[], target = FIRST, revision = 1) {
   const archive = new SampleArchive();
-  for (const name of NAMES) new SampleArchive(name, archive.store).fulls(1).sample(1, []);
+  for (const name of NAMES) new SampleArchive(name, archive.store).fulls(1).log(2, 3).sample(1, []);
   return await readLayout({
     archive,
     store: await new Timelines(archive.store).read(timelineAt("a", 0)),
@@ -50,12 +50,16 @@ test("a restore fails if no shard has a complete copy of some keys", async () =>
   await assert.rejects(layoutOf([{}, {}, {}]), { code: "ARCHIVE_GAP" });
 });
 
-test("a restore to a time takes all shards to shard 0's revision at that time, if all have archived it", async () => {
-  const time = { type: "time", timeMs: 1000 } as const;
-  const layout = await layoutOf([{ owned }], time);
-  assert.deepEqual(
-    layout.map(({ target }) => target),
-    [FIRST, FIRST, FIRST],
-  );
-  await assert.rejects(layoutOf([{ owned }], time, 2), /after the end of the archive/);
+test("a restore to a time takes all shards to shard 0's revision then, or to the nearest one that all have", async () => {
+  for (const [atTime, revision] of [
+    [0, 1],
+    [2, 2],
+    [4, 3],
+  ]) {
+    const layout = await layoutOf([{ owned }], { type: "time", timeMs: 20 }, atTime);
+    assert.deepEqual(
+      layout.map(({ target }) => target),
+      NAMES.map(() => ({ type: "revision", revision })),
+    );
+  }
 });

@@ -78,9 +78,11 @@ async function commonTarget({ store, target, replay }: LayoutRequest): Promise<R
   if (target.type !== "time" || store.home.samples.length === 0) return target;
   const { revision, settings } = await replay(store.home, target);
   if (!isSharded(settings.sharding)) return target;
-  const exact = { type: "revision", revision } as const;
-  if (store.periods.some((one) => includes(one, exact))) return exact;
-  throw notRestorable(store.periods, exact);
+  const period = store.periods.findLast((one) => includes(one, target));
+  if (period === undefined) throw notRestorable(store.periods, target);
+  // The revision is outside the period only if clocks have jumped, or differ between the shards.
+  const { from, to } = period;
+  return { type: "revision", revision: Math.min(Math.max(revision, from.revision), to.revision) };
 }
 
 async function stateAt(request: LayoutRequest, catalog: Catalog): Promise<ShardState | undefined> {

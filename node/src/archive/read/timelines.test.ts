@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RestoreTarget } from "@kvcluster/protocol";
-import { begin, SampleArchive } from "../../../testing/archive/sample-archive.ts";
+import { begin, SampleArchive, timelineAt } from "../../../testing/archive/sample-archive.ts";
+import { UNKNOWN_REVISION } from "../names.ts";
 import { isDemoted, pinTarget } from "../store-catalog.ts";
 import { Timelines } from "./timelines.ts";
 
@@ -63,4 +64,16 @@ test("listing the archive again finds a new log segment that a wrong clock has f
   const store = await timelines.select(null, LATEST);
   archive.log(13, 13);
   assert.equal((await timelines.read(store)).periods[0]?.to.revision, 13);
+});
+
+test("a sharded store's restorable times end where shard 0 passes the revision of a lagging shard", async () => {
+  const home = begin("a", 1).sample(1, ["b"]);
+  for (let index = 11; index <= 99; index += 1)
+    home.log(index, index, index === 21 ? { revision: UNKNOWN_REVISION } : {});
+  const shard = new SampleArchive("b", home.store).fulls(1);
+  const end = async () => (await new Timelines(home.store).read(timelineAt("a", 1))).periods[0]?.to;
+  shard.log(2, 2, { revision: 20, timeMs: 5000 });
+  assert.deepEqual(await end(), { revision: 20, timeMs: 200 });
+  shard.log(3, 3, { revision: 99, timeMs: 5000 });
+  assert.deepEqual(await end(), { revision: 99, timeMs: 990 });
 });

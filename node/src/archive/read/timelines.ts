@@ -1,11 +1,18 @@
 /** Lists an archive's timelines and their contents. It reads only object names. */
 
 import type { RestorablePeriod, RestoreTarget, TimelineSummary } from "@kvcluster/protocol";
-import { type Catalog, CatalogReader, lastIndexOf, listMarkers, listNames } from "../catalog.ts";
+import {
+  type Catalog,
+  CatalogReader,
+  lastIndexOf,
+  listMarkers,
+  listNames,
+  listPoints,
+} from "../catalog.ts";
 import { chooseTimeline, isReplaced } from "../history.ts";
 import { lastTestOf } from "../markers.ts";
 import { directoryOf, type Marker, type NamedTimeline, TIMELINES, timelineName } from "../names.ts";
-import { advertised, membershipsOf, periodsOf, restrict } from "../periods.ts";
+import { advertised, endByHome, membershipsOf, periodsOf, restrict } from "../periods.ts";
 import type { ObjectStore } from "../ports.ts";
 import { endMsOf, isDemoted, type StoreCatalog } from "../store-catalog.ts";
 
@@ -39,6 +46,7 @@ export class Timelines {
       catalogs.set(directory, catalog);
       periods = restrict(periods, periodsOf(catalog), membership);
     }
+    if (catalogs.size > 1) periods = await this.#endByHome(periods, home);
     // Skip shard lists that are ahead of the archived log when finding the last restorable one.
     const lastIndex = lastIndexOf(home);
     const reached = Math.max(
@@ -79,6 +87,13 @@ export class Timelines {
   async select(id: string | null, target: RestoreTarget): Promise<StoreCatalog> {
     const named = id && (await listTimelines(this.#store)).find((one) => one.id === id);
     return named ? await this.read(named) : chooseTimeline(await this.readAll(), id, target);
+  }
+
+  async #endByHome(periods: readonly RestorablePeriod[], home: Catalog) {
+    const ended: RestorablePeriod[] = [];
+    for (const period of periods)
+      ended.push(endByHome(period, await listPoints(this.#store, home, period.to.revision)));
+    return ended;
   }
 
   #catalog(directory: string): Promise<Catalog> {

@@ -2,11 +2,16 @@
  * Continuous backups on one node. While the node leads, it archives its shard. Slow backups delay
  * only the trimming of the Raft log, and a node's first writes after a start (write-hold.ts).
  */
-import type { BackupStatus, RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
+import type {
+  BackupStatus,
+  RestorablePeriod,
+  RestorePoint,
+  ShardBackupStatus,
+} from "@kvcluster/protocol";
 import type { ArchiveState, ClusterSettings } from "../../kv/index.ts";
 import { Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
 import { createId, directoryOf } from "../names.ts";
-import { advertised, isOngoing, restrict } from "../periods.ts";
+import { advertised, endByHome, isOngoing, restrict } from "../periods.ts";
 import { Leadership, type LeadershipStatus, POLL_MS, REPORTED_MAX } from "./leadership.ts";
 import { keysNeeded } from "./needed-keys.ts";
 import type { ArchiverSetup, HomeTimeline, ShardClaim } from "./setup.ts";
@@ -42,6 +47,8 @@ export interface ShardReport extends ShardClaim {
   readonly otherTimelines: BackupStatus["otherTimelines"];
   /** For each other shard's archive directory, the period in which it was part of the store. */
   readonly memberships: Readonly<Record<string, RestorablePeriod>>;
+  /** Points of shard 0's archived log, which date the other shards' revisions. */
+  readonly points: readonly RestorePoint[];
 }
 
 /** Combines all shards' backup reports. @param others the reports of shards 1, 2 and so on */
@@ -55,13 +62,15 @@ export function combineReports(home: ShardReport, others: readonly ShardReport[]
       restrict(common, status.periods, home.memberships[directory]),
     unknown.reduce((left, [, one]) => restrict(left, [], one), home.status.periods),
   );
+  const isSharded = Object.keys(home.memberships).length > 0;
+  const dated = isSharded ? periods.map((one) => endByHome(one, home.points)) : periods;
   const { timeline } = home.home ?? {};
   const shards = [home, ...others].map(({ status }) => status);
   return {
     timeline: timeline?.id ?? home.status.clusterId,
     parent: timeline?.parent ? { timeline: timeline.parent, ...branchPointOf(timeline) } : null,
     otherTimelines: home.otherTimelines,
-    periods: advertised(periods).slice(-REPORTED_MAX),
+    periods: advertised(dated).slice(-REPORTED_MAX),
     shards,
   };
 }
@@ -174,6 +183,7 @@ export class Archiver {
     const isConfirmed = tenure?.isConfirmed === true && led === own?.timeline.id;
     const { timeline, inheritedShards = [], isReplaced = false } = own ?? {};
     const standing = { isReplaced, isRejected: Boolean(tenure?.rejection), isConfirmed };
+    const memberships = inventory?.memberships() ?? new Map<string, RestorablePeriod>();
     return {
       status,
       isConfirmed,
@@ -184,7 +194,8 @@ export class Archiver {
         name,
         namespace,
       })),
-      memberships: Object.fromEntries(inventory?.memberships() ?? []),
+      memberships: Object.fromEntries(memberships),
+      points: inventory && memberships.size > 0 ? inventory.pointsIn(status.periods) : [],
     };
   }
 

@@ -1,5 +1,5 @@
 /** The leader's view of its shard's archive: the last listing, plus its own uploads since. */
-import type { RestorablePeriod } from "@kvcluster/protocol";
+import type { RestorablePeriod, RestorePoint } from "@kvcluster/protocol";
 import { type Catalog, CatalogReader, listNames } from "../catalog.ts";
 import { type StateSample, type Subject, TIMELINES, timelineName } from "../names.ts";
 import {
@@ -8,12 +8,15 @@ import {
   membershipsOf,
   mergeRanges,
   periodsOf,
+  pointsOf,
   rangeAt,
   restrict,
+  thinned,
 } from "../periods.ts";
 import type { ObjectStore } from "../ports.ts";
 
 const NOTHING: Coverage = { ranges: [], fulls: [] };
+const UPLOADED_POINTS_MAX = 4096;
 
 function union(one: Coverage, other: Coverage): Coverage {
   const added = other.fulls.filter(({ id }) => !one.fulls.some((known) => known.id === id));
@@ -32,6 +35,8 @@ export class Inventory {
   readonly #isHome: boolean;
   /** Recent uploads, which a listing in progress may miss. */
   #recent = NOTHING;
+  /** The ends of the segments that were uploaded since the last successful listing began. */
+  #points: readonly RestorePoint[] = [];
   /** Records of changes to the list of shards, uploaded since the archive was last listed. */
   #samples: StateSample[] = [];
   /** The restorable periods of shards that have left the store, by directory. */
@@ -46,6 +51,7 @@ export class Inventory {
 
   add(uploaded: Partial<Coverage>): void {
     for (const range of uploaded.ranges ?? []) this.#reader.reopen(range);
+    this.#points = this.#points.concat(pointsOf(uploaded.ranges ?? [])).slice(-UPLOADED_POINTS_MAX);
     this.coverage = union(this.coverage, { ...NOTHING, ...uploaded });
     this.#recent = union(this.#recent, { ...NOTHING, ...uploaded });
   }
@@ -68,6 +74,7 @@ export class Inventory {
 
   async scan(): Promise<Catalog> {
     this.#recent = NOTHING;
+    const listed = new Set(this.#points);
     this.#reader.forget();
     const catalog = await this.#reader.read();
     const timelines = await listNames(this.#store, TIMELINES, timelineName);
@@ -80,6 +87,7 @@ export class Inventory {
     this.hasOtherTimelines = timelines.length > 1 || catalog.fulls.length === 0;
     this.#formerShards = former;
     this.catalog = catalog;
+    this.#points = this.#points.filter((one) => !listed.has(one));
     this.#samples = this.#samples.filter(
       ({ index }) => index > (catalog.samples.at(-1)?.index ?? 0),
     );
@@ -92,6 +100,15 @@ export class Inventory {
     const { ranges, fulls } = this.coverage;
     const base = (rangeAt(ranges, index)?.first ?? index + 1) - 1;
     return (fulls.at(-1)?.index ?? -1) >= base;
+  }
+
+  /** Returns some points of the archived log, mostly from the ends of the given periods. */
+  pointsIn(periods: readonly RestorablePeriod[]): readonly RestorePoint[] {
+    const listed = this.catalog?.logDirectories.flatMap(({ points }) => points) ?? [];
+    const all = [...listed, ...this.#points].sort(
+      (one, other) => one.revision - other.revision || one.timeMs - other.timeMs,
+    );
+    return periods.flatMap(({ to }) => thinned(all.filter((one) => one.revision <= to.revision)));
   }
 
   memberships(): Map<string, RestorablePeriod> {

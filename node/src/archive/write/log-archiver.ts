@@ -18,6 +18,7 @@ import {
   type StateSample,
   samplePath,
   segmentPath,
+  UNKNOWN_REVISION,
 } from "../names.ts";
 import { finishSegment, timeOf, writeEntry } from "../objects.ts";
 import { pointOf } from "../periods.ts";
@@ -178,7 +179,8 @@ export class LogArchiver {
     };
     const cancellation = state?.settings.archive?.cancellation ?? "";
     const demotedAt = cancellation === "" ? (state?.settings.demotedAt ?? 0) : 0;
-    const range = { first: this.index + 1, last, term, ...point, demotedAt };
+    const revision = state?.revision ?? UNKNOWN_REVISION;
+    const range = { first: this.index + 1, last, term, ...point, revision, demotedAt };
     const id = createId(runtime.wallMs(), () => runtime.random());
     const plain = finishSegment(writer, state && state.hash >>> 0);
     const segment = { ...range, writer: this.#events.writer, id };

@@ -60,6 +60,7 @@ export class ContinuousBackup {
           home: Type.Unknown(),
           otherTimelines: Type.Array(Type.Unknown()),
           memberships: Type.Object({}),
+          points: Type.Array(Type.Unknown()),
         }),
       ),
       respond: (_, { action, deadlineMs }) => local(action, deadlineMs),
