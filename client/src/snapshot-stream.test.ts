@@ -5,7 +5,7 @@ import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
-import { encodeBackupEnd } from "@kvcluster/protocol";
+import { encodeBackupEnd, headers } from "@kvcluster/protocol";
 import { kv } from "../../cli/testing/cli.ts";
 import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 import { failure, open } from "../testing/client.ts";
@@ -57,6 +57,18 @@ test("a backup skips endpoints that are down, blank, silent or without a leader"
   ];
   await down.kill();
   for (let run = 0; run < 3; run += 1) assert.equal(await sourceOf(nodes, "linearizable"), "good");
+});
+
+test("a backup gives the first endpoint half of its time, however many endpoints there are", async () => {
+  const timeouts: number[] = [];
+  const respond: Behaviour = (request, response) => {
+    timeouts.push(Number(request.headers[headers.timeoutMs]));
+    response.end(backupOf("data"));
+  };
+  const nodes = await Promise.all([..."abcdefghi"].map((name) => nodeThat(name, respond)));
+  await (await open(nodes).snapshot({ timeoutMs: 20_000 })).body.toArray();
+  const [first = 0] = timeouts;
+  assert.ok(8000 < first && first <= 10_000, `${first}`);
 });
 
 test("a backup download isn't retried on another node after a FORBIDDEN error", async () => {

@@ -91,9 +91,10 @@ export async function openSnapshot(
     const picked = picker.pick({ preferLeader: false, avoid });
     tried.add(picked.url);
     const endpointsLeft = order.length - tried.size;
-    // Split the remaining time among the endpoints, so a silent one can't use it all up. For a
-    // stale backup, the most advanced member gets all of it, as the others may lack writes.
-    const shares = isStale ? 1 : endpointsLeft + 1;
+    // An endpoint gets half the remaining time: a silent one can't use it all up, and the many nodes
+    // of a sharded store each have enough to pause it. For a stale backup, the most advanced member
+    // gets all of it, as the others may lack writes.
+    const shares = isStale || endpointsLeft === 0 ? 1 : 2;
     const attemptMs = Math.max(1, Math.floor((deadlineMs - performance.now()) / shares));
     try {
       return await openAt(agent, picked, { ...request, attemptMs });
