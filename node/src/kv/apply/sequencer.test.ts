@@ -208,3 +208,16 @@ test("while a backup has paused shard 0, nothing takes a revision, but reads can
     [1, 2, 3, 4, 5, 6],
   );
 });
+
+test("while a backup has paused shard 0, a move copies no keys to it, which the backup's header wouldn't list", () => {
+  const store = new ShardedStore("m");
+  const { home } = store;
+  const { revision } = home.step({ type: "pause" });
+  const move = store.beginMove(prefixInterval("n"), 1, 0);
+  const { cursor } = home.state.incoming ?? assert.fail();
+  const batch = { changes: [], records: [], cursor };
+  const copy = () => outcomeOf(home.step({ type: "copy", move: move.id, steps: 0, batch }));
+  assert.equal(copy(), "WRONG_SHARD");
+  home.step({ type: "resume", revision });
+  assert.equal(copy(), "settings");
+});

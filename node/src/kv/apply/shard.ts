@@ -143,12 +143,12 @@ function change(context: Context, step: StateStep): Changed {
 }
 
 /**
- * Reports whether a command must wait while a backup has paused shard 0. The revision and the number
- * of shards must not change between the snapshots of one backup.
+ * Reports whether a command must wait while a backup has paused shard 0. No shard's keys, nor the
+ * number of shards, may change between reading their states and opening their snapshots.
  */
 function waitsForResume({ map }: ShardState, step: ShardStep): boolean {
   if (step.type === "configure") return step.map.shards.length !== map.shards.length;
-  return ["pause", "attach", "commit", "handover"].includes(step.type);
+  return ["pause", "attach", "commit", "handover", "copy"].includes(step.type);
 }
 
 function advance({ view, sink }: Context, revision: number): void {
