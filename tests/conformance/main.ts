@@ -39,7 +39,8 @@ watch cache, and this package doesn't run it against etcd either.`,
   {
     name: "storage-sharded",
     title: "The API server's store, on moving shards",
-    about: "The same tests on three shards that are cut at random keys and keep moving.",
+    about: `The same tests on three shards that are cut at random keys and keep moving. Some assume
+that only their own writes take revisions, so their client numbers the revisions by their order.`,
     run: (only) => runStorageTests(only, true),
   },
   {

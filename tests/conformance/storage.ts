@@ -16,13 +16,16 @@ const longerWait = ["waitTimeout = 100 * waitDelay", "waitTimeout = 5 * time.Sec
 
 /** Fetches the test suite, replaces its etcd with KVCluster, and builds it. */
 function build(): string {
-  const server = readFileSync(join(import.meta.dirname, "test_server.go"), "utf8");
-  return buildOnce(`storage-${VERSION}`, server + longerWait.join(), (program) => {
+  const server = ["test_server.go", "test_server_ranks.go"].map(
+    (name) => [name, readFileSync(join(import.meta.dirname, name), "utf8")] as const,
+  );
+  return buildOnce(`storage-${VERSION}`, [server, longerWait].join(), (program) => {
     const sources = join(cache, "apiserver");
     rmSync(sources, { recursive: true, force: true });
     cpSync(fetchModule(MODULE, VERSION), sources, { recursive: true });
     execFileSync("chmod", ["-R", "u+w", sources]);
-    writeFileSync(join(sources, TESTED, "testserver/test_server.go"), server);
+    for (const [name, text] of server)
+      writeFileSync(join(sources, TESTED, "testserver", name), text);
     const compactTest = join(sources, TESTED, "compact_test.go");
     writeFileSync(compactTest, readFileSync(compactTest, "utf8").replace(...longerWait));
     go(["test", "-c", "-o", program, `./${TESTED}`], sources);

@@ -37,11 +37,15 @@ func RunEtcd(t testing.TB, _ *embed.Config) *kubernetes.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { http.Post(stores+store.Endpoints[0], "", nil) })
-	client, err := kubernetes.New(clientv3.Config{
+	config := clientv3.Config{
 		Endpoints:   store.Endpoints,
 		Token:       store.Token,
 		DialTimeout: 10 * time.Second,
-	})
+	}
+	if os.Getenv("HAS_GAPS") == "true" {
+		config.DialOptions = rankOptions(t, config)
+	}
+	client, err := kubernetes.New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
