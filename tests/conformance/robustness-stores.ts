@@ -90,7 +90,11 @@ class RobustnessStore {
     const store = this.#store;
     await (store instanceof MovingShards ? store.start() : store.form());
     const token = await tokenFor(store instanceof MovingShards ? store.store.shard(0) : store);
-    return { endpoints: this.#nodes.map(({ etcdAddress }) => etcdAddress), token };
+    // The tests watch on every endpoint. With shards, they get three too: one node of each shard.
+    const nodes = this.#shards
+      ? this.clusters.flatMap(({ nodes }, shard) => nodes[shard] ?? [])
+      : this.#nodes;
+    return { endpoints: nodes.map(({ etcdAddress }) => etcdAddress), token };
   }
 
   /** Injects a fault into the leader, since that is the worst node to lose. */
