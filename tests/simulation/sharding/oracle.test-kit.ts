@@ -54,8 +54,8 @@ export const ID_BYTES = 16;
 
 type Page = Extract<ScanResult, { readonly type: "page" }>;
 
-/** A command with ranges may have no value, so its `keysMax` is this number plus its ID. */
-export const KEYS_MAX_BASE = 1000;
+/** A command with ranges may have no value, so its `bytesMax` is this number plus its ID. */
+export const BYTES_MAX_BASE: number = 2 ** 24;
 
 interface Event extends Change {
   readonly revision: Revision;
@@ -69,7 +69,7 @@ export function toId(number: number): string {
 /** Returns the ID of the client request behind a command, or null for other commands. */
 export function requestIdOf(command: Command): string | null {
   if (command.type === "idempotent") return toBound(command.mark.id);
-  if ("keysMax" in command) return toId(command.keysMax - KEYS_MAX_BASE);
+  if ("bytesMax" in command) return toId(command.bytesMax - BYTES_MAX_BASE);
   const operations = command.type === "batch" ? command.operations : [command];
   for (const one of operations)
     if (one.type === "put") return toBound(one.value.subarray(0, ID_BYTES));
@@ -77,10 +77,10 @@ export function requestIdOf(command: Command): string | null {
 }
 
 /** Returns the ID of the request that a part belongs to, or null if only another part tells it. */
-export function requestIdOfPart({ keysMax, writes }: Part): string | null {
+export function requestIdOfPart({ bytesMax, writes }: Part): string | null {
   const put = writes.map(({ write }) => write).find((write) => write.type === "put");
   if (put !== undefined) return toBound(put.value.subarray(0, ID_BYTES));
-  return keysMax < 2 ** 24 ? toId(keysMax - KEYS_MAX_BASE) : null;
+  return bytesMax < 2 * BYTES_MAX_BASE ? toId(bytesMax - BYTES_MAX_BASE) : null;
 }
 
 function changesKeys(result: CommandResult): boolean {

@@ -27,10 +27,10 @@ import type { Shards } from "../../../node/src/shards/index.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import {
+  BYTES_MAX_BASE,
   DIRECTORIES,
   ID_BYTES,
   KEYS,
-  KEYS_MAX_BASE,
   type Oracle,
   PROPERTIES,
   requestIdOf,
@@ -339,7 +339,7 @@ export class Requests {
   }
 
   #limits(): { readonly keysMax: number; readonly bytesMax: number } {
-    return { keysMax: KEYS_MAX_BASE + this.#lastId, bytesMax: 2 ** 24 };
+    return { keysMax: 1000, bytesMax: BYTES_MAX_BASE + this.#lastId };
   }
 
   #scanRequest(range: Interval, revision: Revision | null): ScanRequest {

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_SIZE, outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
-import { bytes, put } from "../../../testing/mvcc/state.ts";
+import { bytes, commandEntry, ORIGIN, put } from "../../../testing/mvcc/state.ts";
+import { TAG_EVENT, tagRange } from "../engine-layout.ts";
 import { owns } from "../shard/fence.ts";
 import { prefixInterval } from "../shard/intervals.ts";
 import { participantOf } from "../shard/ledger.ts";
@@ -63,6 +64,32 @@ test("a stamped write that changes nothing reports a revision that covers all ea
   const { revision } = store.write(0, put("a", "v"));
   const result = store.write(1, { type: "delete", key: bytes("m"), condition: { type: "exists" } });
   assert.deepEqual([outcomeOf(result), result.revision], ["CONDITION_FAILED", revision]);
+});
+
+test("a batch of stamped writes that change nothing stores one empty event block, with the last revision", () => {
+  const store = new ShardedStore("m");
+  const { machine, engine, term, revision } = store.shard(1);
+  const countBlocks = (): number => {
+    const rows = engine.iterate(tagRange(TAG_EVENT));
+    const { length } = rows.next(1000);
+    rows.close();
+    return length;
+  };
+  const before = countBlocks();
+  const entries = [1, 2, 3].map((at) => {
+    const stamp = { term, revision: revision + 10 * at, after: 0 };
+    const command = { type: "delete", key: bytes("m"), condition: { type: "none" } } as const;
+    const stamped = { type: "stamped", stamp, command } as const;
+    return { ...commandEntry(machine.summary.appliedIndex + at, stamped), term };
+  });
+  const { proposalResults } = machine.apply(entries, ORIGIN);
+  assert.deepEqual(
+    proposalResults.map(({ result }) => result.revision - revision),
+    [9, 19, 29],
+  );
+  assert.equal(countBlocks(), before + 1);
+  store.shard(1).restart();
+  assert.equal(store.shard(1).revision, revision + 29);
 });
 
 test("a commit writes on all shards at one revision, however late a shard learns of it", () => {

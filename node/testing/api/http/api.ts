@@ -21,6 +21,7 @@ export interface TestApi extends AsyncDisposable {
   readonly server: ApiServer;
   /** The dependencies that the server was built from. */
   readonly setup: ServerOptions;
+  readonly serviceOptions: ConstructorParameters<typeof Service>[0];
   readonly node: MemoryNode;
   readonly peers: ScriptedPeers;
   readonly config: Config;
@@ -96,7 +97,7 @@ export async function makeApiWith(
   });
   const finished: string[] = [];
   const peers = new ScriptedPeers();
-  const service = new Service({
+  const serviceOptions = {
     peers,
     history: noHistory,
     usage: node.memory,
@@ -107,7 +108,8 @@ export async function makeApiWith(
     config,
     log: logger,
     audit,
-  });
+  };
+  const service = new Service(serviceOptions);
   const server = createHttpServer({
     service,
     config,
@@ -124,6 +126,7 @@ export async function makeApiWith(
   return {
     server,
     setup: server.options,
+    serviceOptions,
     node,
     peers,
     config,
