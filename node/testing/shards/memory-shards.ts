@@ -41,7 +41,7 @@ class VirtualRuntime implements Runtime {
   #timers: { readonly atMs: number; readonly task: () => void }[] = [];
 
   readonly defer = (task: () => void): void => void this.after(0, task);
-  readonly soon = queueMicrotask;
+  readonly soon: Runtime["soon"] = queueMicrotask;
   readonly monotonicMs = (): number => this.#nowMs;
   readonly wallMs = (): number => this.#nowMs;
   readonly fatal = (error: Error): never => assert.fail(error);
