@@ -1,6 +1,9 @@
 /** Tests which revision a request reports if its keys move to another shard while it runs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
+import { put } from "../../../testing/mvcc/state.ts";
+import { MemoryShards } from "../../../testing/shards/memory-shards.ts";
 import { Reads } from "./reads.ts";
 import { RoutedReplica } from "./routed-replica.ts";
 import type { Router } from "./spanning-write.ts";
@@ -52,4 +55,14 @@ test("a request reports the store's revision, even if its keys move to a shard t
   await replica.catchUp({ revision: 7, stale: null }, 1000);
   move();
   assert.equal((await replica.summary()).revision, 500);
+});
+
+test("a compaction fails at a revision that is compacted, even if a shard has missed that", async () => {
+  const store = await MemoryShards.start();
+  const { revision } = await store.run(store.write(put("a", "v")));
+  const compact = () => store.run(store.write({ type: "compact", revision })).then(outcomeOf);
+  store.at(1).replica.reject("OVERLOADED");
+  assert.equal(await compact(), "compacted");
+  store.at(1).replica.rejection = null;
+  assert.equal(await compact(), "REVISION_COMPACTED");
 });

@@ -315,22 +315,17 @@ export class RoutedReplica implements ReplicaPort {
     return !isSameKey(sealingKey, before?.sealingKey ?? null);
   }
 
-  /** Compacts all shards' history. It succeeds if one does, as the others follow by themselves. */
+  /** Compacts all shards' history. Shard 0 decides, and a shard that misses it follows by itself. */
   async #compact(revision: Revision, deadline: Deadline): Promise<CommandResult> {
-    const { reads } = this.#router;
-    if (!(await reads.exists(revision))) {
-      const failure = reads.failure("REVISION_IN_FUTURE");
-      return { ...failure, current: toRevision(0) };
-    }
+    const topology = this.#topology;
     const call = { command: { type: "compact", revision }, writer: null } as const;
+    const result = await topology.home.call("propose", call, deadline);
+    if (result.type === "failed") return result;
     // Don't let a shard that hangs use up the deadline.
-    const patience = this.#topology.deadline(Math.min(deadline.leftMs / 2, COMPACT_MS));
-    const attempts = this.#topology.shards.map((shard) =>
-      shard.call("propose", call, shard.number === 0 ? deadline : patience),
-    );
-    const results = await Promise.all(attempts.map((attempt) => attempt.catch(tolerate)));
-    const compacted = results.find((result) => result?.type === "compacted");
-    return compacted ?? results.find((result) => result !== null) ?? (await first(attempts));
+    const patience = topology.deadline(Math.min(deadline.leftMs / 2, COMPACT_MS));
+    const others = topology.shards.slice(1);
+    await Promise.all(others.map((one) => one.call("propose", call, patience).catch(tolerate)));
+    return result;
   }
 }
 
