@@ -19,6 +19,11 @@ test("the largest value under the longest key fits a row of a snapshot or backup
   assert.ok(bytes <= ROW_BYTES_MAX, `${bytes} bytes`);
 });
 
+test("a prepared part of the largest write fits a row of a snapshot or backup", () => {
+  // Leave as much again for the part's locks.
+  assert.ok(2 * largest("limits.bodyBytesMax") <= ROW_BYTES_MAX);
+});
+
 test("the peer message size limit has room for a full Raft append plus the largest allowed write batch", () => {
   const batchBytes =
     largest("limits.bodyBytesMax") + largest("limits.batchOperationsMax") * ADDED_BYTES;

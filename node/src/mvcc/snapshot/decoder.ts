@@ -13,8 +13,8 @@ import {
 } from "./format.ts";
 
 const LENGTHS_BYTES = 8;
-/** Maximum size of a row. It exceeds any allowed value (see largest-settings.test.ts). */
-export const ROW_BYTES_MAX: number = 65 * 1024 * 1024;
+/** Maximum size of a row. It fits any allowed value or write (see largest-settings.test.ts). */
+export const ROW_BYTES_MAX: number = 512 * 1024 * 1024;
 
 /** Splits a byte stream into rows, regardless of chunk boundaries. */
 class RowStream {
