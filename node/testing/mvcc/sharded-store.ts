@@ -111,7 +111,7 @@ export class ShardedStore {
       shards: parts.flatMap((part, shard) => (part === undefined ? [] : shard)),
       leases: parts.flatMap((part) => part?.leases ?? []),
       part: partOf([]),
-      result: { type: "batch", revision: toRevision(0), puts: 0, deletes: 0 },
+      result: { type: "batch", revision: toRevision(0), puts: 1, deletes: 0 },
       ...fields,
     });
   }

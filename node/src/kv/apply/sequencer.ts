@@ -82,11 +82,19 @@ export function applyCommit(to: Applying, step: Step<"commit">): CommandResult {
   if ("type" in own) return own;
   const puts = own.writes.filter(({ write }) => write.type === "put").length;
   const deletes = ended.reduce((sum, one) => sum - one.deletes, own.changes - puts);
-  const result = withDeletes(step.result, nextRevision(view), deletes);
+  const counted = withDeletes(step.result, nextRevision(view), deletes);
+  // A write that changes nothing reports the revision before it. Its decisions leave a gap.
+  const result = changesOf(counted) > 0 ? counted : { ...counted, revision: view.revision };
   const finish: Decision = { type: "finish", id, result };
   decide(to, new Map(shards.map((shard) => [shard, finish])), () => applyWrites(to, own.writes));
   if (part.mark !== undefined) sink.remember(part.mark, result);
   return result;
+}
+
+function changesOf(result: CommandResult): number {
+  if (result.type === "deleted") return result.count;
+  if (result.type === "batch") return result.puts + result.deletes;
+  return result.type === "transaction" ? result.changes : 0;
 }
 
 /** Returns a write's result at its revision, with more or fewer deleted keys. */

@@ -123,9 +123,7 @@ test("a write over shards has the same result, records and order of events as on
       const result = (await attempt(store, command)) ?? assert.fail(label);
       skipTo(single, revision);
       const expected = single.apply(command);
-      // Unlike one shard, shard 0 takes a revision even for deletes that find no key.
-      const isEmpty = expected.revision === revision && result.revision === revision + 1;
-      assertSame({ ...result, ...(isEmpty && { revision }) }, expected, label);
+      assertSame(result, expected, label);
       const [found, wanted] = [store.shards, [single]].map((one) => contentsOf(one, revision + 1));
       assertSame(await found, await wanted, label);
       outcomes.add(outcomeOf(result));
