@@ -84,3 +84,11 @@ test("if a queue outlasts the deadline, writes still commit at full rate, and th
   assert.equal(await store.run(store.versionOf("1/a")), countOf(outcomes, "transaction"));
   assert.ok(countOf(outcomes, "transaction") > 50, `${countOf(outcomes, "transaction")}`);
 });
+
+test("a write that waits long for one shard's lock holds none on another, where it would expire", async () => {
+  const store = await MemoryShards.start();
+  store.at(0).onProposal = (one) => kindOf(one) === "commit" && sleep(store.runtime, 50);
+  const writes = times(25, (client) => store.write(putIf([], `1/${client}`, "2/a"), 2000));
+  assert.deepEqual(new Set((await store.run(writes)).map(outcomeOf)), new Set(["transaction"]));
+  assert.equal(countOf(store.at(1).log, "expire"), 0);
+});

@@ -315,7 +315,7 @@ export class RoutedReplica implements ReplicaPort {
     return !isSameKey(sealingKey, before?.sealingKey ?? null);
   }
 
-  /** Compacts all shards' history. Shard 0 decides, and a shard that misses it follows by itself. */
+  /** Compacts all shards' history. Shard 0 decides, and a shard that misses it follows later. */
   async #compact(revision: Revision, deadline: Deadline): Promise<CommandResult> {
     const topology = this.#topology;
     const call = { command: { type: "compact", revision }, writer: null } as const;

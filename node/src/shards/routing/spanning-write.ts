@@ -72,6 +72,8 @@ export class SpanningWrite {
   readonly #router: Router;
   readonly #request: SpanningRequest;
   #conflicts = 0;
+  /** The lowest shard on which an attempt has found a lock. */
+  #blockedAt = Number.POSITIVE_INFINITY;
   /** The leases of the last branch that failed because one of them was missing. */
   #missedLeases = "";
   #holdMs: number;
@@ -166,11 +168,11 @@ export class SpanningWrite {
     const others = [...parts].filter(([{ number }]) => number > 0);
     for (const [shard] of others) if (shard.isDown) throw shard.unavailable();
     const id = Math.floor(runtime.random() * 2 ** 52);
-    const waits = this.#conflicts > 0 || others.length === 1;
+    const waitsFrom = others.length === 1 ? 0 : this.#blockedAt;
     [this.#asked, this.#votedAtMs] = [new Set(), null];
     let mayHaveCommitted = false;
     try {
-      const prepared = await this.#prepareAll(others, { id, snapshot }, waits);
+      const prepared = await this.#prepareAll(others, { id, snapshot }, waitsFrom);
       // Report a stored result first, since an earlier attempt's changes can make the others fail.
       const ended = prepared.filter((one) => "result" in one);
       let outcome = ended.find(({ result }) => result.type === "repeated") ?? ended[0];
@@ -183,8 +185,12 @@ export class SpanningWrite {
         mayHaveCommitted = outcome.result.type !== "failed" && outcome.result.type !== "repeated";
       }
       const { result } = outcome;
-      // A part that has waited for its locks in vain has used up most of the deadline.
-      if (result.type !== "failed" || (result.code === "LOCKED" && waits)) return outcome;
+      if (result.type !== "failed") return outcome;
+      if (result.code === "LOCKED") {
+        // A part that has waited for its locks in vain has used up most of the deadline.
+        if (outcome.shard.number >= waitsFrom) return outcome;
+        this.#blockedAt = outcome.shard.number;
+      }
       return this.#startsOver(result.code, branch) ? null : outcome;
     } catch (error) {
       mayHaveCommitted = codeOf(error) === "OUTCOME_UNKNOWN";
@@ -237,13 +243,14 @@ export class SpanningWrite {
   }
 
   /**
-   * Prepares the parts. The first attempt asks all shards at once, and doesn't wait for locks. Later
-   * ones wait, shard by shard in the same order as every other coordinator, so none can deadlock.
+   * Prepares the parts. Those on the shards from `waitsFrom` on go first, one by one, and wait for
+   * locks. The others then go at once, and don't wait. So a coordinator only waits on a higher shard
+   * than those on which it has locks, and none can deadlock.
    */
   async #prepareAll(
     parts: readonly (readonly [ShardClient, Part])[],
     attempt: { readonly id: number; readonly snapshot: number },
-    waits: boolean,
+    waitsFrom: number,
   ): Promise<readonly Prepared[]> {
     const { writer, deadline } = this.#request;
     const asked = this.#asked;
@@ -254,6 +261,7 @@ export class SpanningWrite {
         await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
       const step = { type: "prepare", ...attempt, holdMs: this.#holdMs, part } as const;
       const command = { type: "shard", step } as const;
+      const waits = shard.number >= waitsFrom;
       asked.add(shard);
       const { result, vote } = await shard.call("prepare", { command, writer, waits }, deadline);
       if (vote === null) {
@@ -263,14 +271,14 @@ export class SpanningWrite {
       this.#votedAtMs ??= this.#router.options.runtime.monotonicMs();
       return { shard, vote };
     };
-    if (!waits) return await Promise.all(parts.map(prepare));
     const prepared: Prepared[] = [];
-    for (const one of parts) {
+    for (const one of parts.filter(([{ number }]) => number >= waitsFrom)) {
       const outcome = await prepare(one);
       prepared.push(outcome);
-      if ("result" in outcome) break;
+      if ("result" in outcome) return prepared;
     }
-    return prepared;
+    const others = parts.filter(([{ number }]) => number < waitsFrom);
+    return prepared.concat(await Promise.all(others.map(prepare)));
   }
 }
 
