@@ -148,7 +148,7 @@ const orderBugs: readonly Mutant[] = [
     bug: "shard 0 commits a write whose part was released",
     seenIn: ORDER,
     edits: [edit(SEQUENCER, "shards.some(isReleased)", "false")],
-    caughtBy: violates("atomic", "serial"),
+    caughtBy: violates("atomic", "serial", "once"),
   },
   {
     bug: "a write ignores the locks of a prepared part",
