@@ -10,18 +10,19 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { syncDirectory } from "../crypto/index.ts";
 import { firstShardState, isSharded, newestMap, type ShardState } from "../kv/index.ts";
-import { nextChunk, type SnapshotSource } from "../replica/index.ts";
+import type { Engine } from "../mvcc/index.ts";
+import { nextChunk } from "../replica/index.ts";
 import { encodeBackup, encodeShardedBackup } from "../service/index.ts";
 import type { Salvaged, SalvageSource, StoppedMember } from "../storage/index.ts";
 import { abandonedShard, type LostShard } from "./restore/lost-shard.ts";
 import { NewestData, type RecoveryArchive } from "./restore/recovery.ts";
-import { exportState, summaryOf } from "./restore/salvaged-state.ts";
+import { exportState, finishParts, summaryOf } from "./restore/salvaged-state.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 interface Survivor {
   readonly identity: { readonly clusterId: string; readonly name: string };
-  readonly source: SnapshotSource;
+  readonly engine: Engine;
   readonly found: Salvaged;
   readonly sharding: ShardState | undefined;
   readonly isDemoted: boolean;
@@ -47,7 +48,10 @@ function encode(survivors: readonly Survivor[]): Salvage {
     isReadOnly: survivors.some(({ found, isDemoted }) => isDemoted || found.isReadOnly),
   };
   if (only !== undefined && others.length === 0 && !isSharded(only.sharding))
-    return { bytes: encodeBackup({ ...only.identity, salvage }, only.source), found: only.found };
+    return {
+      bytes: encodeBackup({ ...only.identity, salvage }, exportState(only.engine)),
+      found: only.found,
+    };
   const maps = survivors.flatMap(({ sharding }) => sharding?.map ?? []);
   if (maps.length === 0) throw new Error("the store isn't sharded: name only one data directory");
   const map = newestMap(maps);
@@ -60,14 +64,17 @@ function encode(survivors: readonly Survivor[]): Salvage {
   const extra = survivors.find((one) => !shards.includes(one));
   if (extra !== undefined)
     throw new Error(`${extra.identity.name} repeats a shard, or isn't in this store: ${advice}`);
+  const [home, ...participants] = shards;
+  if (home !== undefined) for (const { engine } of participants) finishParts(engine, home.engine);
+  const sources = shards.map(({ engine }) => exportState(engine));
   const name = shards.map(({ identity }) => identity.name).join(", ");
   const origin = { clusterId: map.shards[0]?.clusterId ?? "", name, isPointInTime: false };
   const bytes = encodeShardedBackup(
     { ...origin, salvage },
     {
-      revision: Math.max(...shards.map(({ source }) => source.revision)),
+      revision: Math.max(...sources.map(({ revision }) => revision)),
       states: shards.map(({ sharding }, shard) => sharding ?? firstShardState(shard, map)),
-      parts: shards.map(({ source }) => ({ next: () => nextChunk(source), close: source.close })),
+      parts: sources.map((source) => ({ next: () => nextChunk(source), close: source.close })),
     },
   );
   const members = Object.fromEntries(shards.map(({ found }, shard) => [shard, found]));
@@ -108,8 +115,8 @@ export interface SalvageRequest {
   readonly archive: RecoveryArchive;
 }
 
-/** Exports each shard's state, and keeps the exports open until `use` returns. */
-function exportAll<T>(
+/** Builds each shard's state, and keeps it open until `use` returns. */
+function openAll<T>(
   { scratch, ...request }: SalvageRequest & { readonly scratch: string },
   use: (survivors: readonly Survivor[]) => Promise<T>,
 ): Promise<T> {
@@ -119,9 +126,8 @@ function exportAll<T>(
     const { identity, data } = next;
     return data.salvage(`${scratch}/${opened.length}`, (engine, found) => {
       const { sharding, demotedAt } = summaryOf(engine).settings;
-      const source = exportState(engine);
       const isDemoted = demotedAt !== undefined;
-      return open([...opened, { identity, source, found, sharding, isDemoted }]);
+      return open([...opened, { identity, engine, found, sharding, isDemoted }]);
     });
   };
   return open([]);
@@ -146,7 +152,7 @@ export async function salvageToFile<T extends object>(
   for (const signal of STOP_SIGNALS) process.once(signal, stop);
   try {
     const partial = `${scratch}/backup`;
-    const found = await exportAll({ ...request, scratch }, async (survivors) => {
+    const found = await openAll({ ...request, scratch }, async (survivors) => {
       const salvage = encode(survivors);
       await pipeline(salvage.bytes, createWriteStream(partial, { mode: 0o600, flush: true }));
       return salvage.found;

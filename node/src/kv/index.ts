@@ -175,7 +175,14 @@ export {
   toBound,
   toInterval,
 } from "./shard/intervals.ts";
-export { KEY_ORDER_SUB, ledgerOf, needsStamp, participantOf, unstamped } from "./shard/ledger.ts";
+export {
+  KEY_ORDER_SUB,
+  lateFinish,
+  ledgerOf,
+  needsStamp,
+  participantOf,
+  unstamped,
+} from "./shard/ledger.ts";
 export { partitionOf } from "./shard/partitions.ts";
 export {
   fingerprintOf,

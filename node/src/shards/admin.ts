@@ -17,7 +17,7 @@ import { hasSpaceFor, RANGES_MAX } from "./balancing/balancer.ts";
 import { BOUND_LENGTH_MAX } from "./balancing/census.ts";
 import { sizeIn, survey } from "./balancing/survey.ts";
 import type { ShardsOptions } from "./ports.ts";
-import { readPlan } from "./recovery.ts";
+import { catchUp, readPlan } from "./recovery.ts";
 import { stateOf, type Topology } from "./routing/topology.ts";
 import { ShardClient } from "./rpc/shard-client.ts";
 import { TICK_MS } from "./tasks.ts";
@@ -198,6 +198,7 @@ export class ShardAdmin {
     if (alive !== undefined)
       throw conflict(`shard ${alive.number} still has a leader: stop its nodes`);
     for (const shard of shards) if (stateOf(shard).map.version === 0) this.#checkEmpty(shard);
+    if (await catchUp(shards, plan, deadline)) return false;
     for (const { start, end } of plan.incomplete) {
       const range = { start: quote(start), end: quote(end) };
       this.#options.log.warn(
@@ -211,12 +212,10 @@ export class ShardAdmin {
     return false;
   }
 
-  /** Checks the empty cluster that replaces an abandoned shard, as it has none of its settings. */
+  /** Checks the empty cluster that replaces an abandoned shard, as none of its values needs a key. */
   #checkEmpty({ number, report }: ShardClient): void {
     const { driver, keys } = this.#options;
     const { state } = driver().status();
-    if (state.settings.demotedAt !== undefined)
-      throw conflict("a demoted store can't abandon a shard, as the new one would accept writes");
     if (report && !isSameKey(report.announcement.activeKey, announcementOf(keys, state).activeKey))
       throw otherKey(number);
   }

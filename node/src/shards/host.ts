@@ -3,8 +3,11 @@ import {
   type CommandResult,
   type CopiedBatch,
   clip,
+  hull,
   isParticipant,
   keysRead,
+  ledgerOf,
+  merged,
   overlaps,
   prefixInterval,
   type Revision,
@@ -20,6 +23,7 @@ import {
   type GetResult,
   ReplicaError,
   type ReplicaPort,
+  type ReplicaService,
   type ScanRequest,
   type ScanResult,
   type ShardPosition,
@@ -28,7 +32,7 @@ import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
 import { WritePacer } from "./moves/pacer.ts";
 import { readBatch } from "./moves/read-batch.ts";
-import { reserve } from "./ordering/sequencer.ts";
+import { DECISIONS_MAX, reserve } from "./ordering/sequencer.ts";
 import { type Proposal, Stamper, takesRevision } from "./ordering/stamper.ts";
 import type { QuotaUsage, ShardsOptions } from "./ports.ts";
 import {
@@ -38,6 +42,7 @@ import {
   type Report,
   type RequestOf,
   type ResponseOf,
+  type Standing,
 } from "./rpc/calls.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
@@ -46,6 +51,8 @@ import { Signal } from "./tasks.ts";
 /** Maximum range scans that this member runs at once for routed requests, to bound memory. */
 const SCANS_MAX = 4;
 const GET_AT_BYTES_MAX = 256 * 1024;
+/** Maximum ranges that a shard lists for its prepared parts. The shard map may have to store them. */
+const WRITTEN_MAX = 16;
 
 export class Host implements LocalShard {
   readonly stamper: Stamper;
@@ -113,6 +120,9 @@ export class Host implements LocalShard {
       closeSnapshot: async (pause) => this.snapshots.close(pause),
       backup: options.backup ?? rejectAdmin,
       logins: async (cursor) => options.logins?.(cursor) ?? (await rejectAdmin()),
+      standing: async () => standingOf(options.driver()),
+      decisions: async ({ shard, after }) =>
+        options.driver().reader.decisions(shard, after, DECISIONS_MAX),
       adminRead: options.admin ?? rejectAdmin,
       adminChange: options.admin ?? rejectAdmin,
     };
@@ -309,6 +319,17 @@ export class Host implements LocalShard {
     }
     return results;
   }
+}
+
+function standingOf(driver: ReplicaService): Standing {
+  const { settings } = driver.position().state;
+  const { parts } = ledgerOf(settings);
+  const written = merged(parts.flatMap(({ id }) => driver.reader.preparedPart(id)?.written ?? []));
+  return {
+    isDemoted: settings.demotedAt !== undefined,
+    parts,
+    written: written.length > WRITTEN_MAX ? [written.reduce(hull)] : written,
+  };
 }
 
 function rejectAdmin(): Promise<never> {

@@ -8,10 +8,13 @@
  * the change of the map is a compare-and-swap, so an interrupted recovery can be repeated.
  */
 import {
+  type Command,
+  clip,
   fingerprintOf,
   firstLosses,
   type Interval,
   type Loss,
+  lateFinish,
   newestMap,
   restoreShards,
   type ShardEntry,
@@ -21,6 +24,7 @@ import {
 } from "../kv/index.ts";
 import { type Deadline, ReplicaError } from "../replica/index.ts";
 import { highestRevision, stateOf } from "./routing/topology.ts";
+import type { RequestOf, ResponseOf, Standing } from "./rpc/calls.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 
 /**
@@ -29,7 +33,7 @@ import type { ShardClient } from "./rpc/shard-client.ts";
  */
 const VERSION_GAP = 1_000_000;
 
-export interface Candidate extends Omit<ShardEntry, "phase"> {
+export interface Candidate extends Omit<ShardEntry, "phase">, Partial<Pick<Standing, "written">> {
   readonly state: ShardState;
 }
 
@@ -40,6 +44,11 @@ export interface RecoveryPlan {
   readonly steps: readonly { readonly shard: number; readonly step: ShardStep }[];
   /** The key ranges that may have lost keys, because no remaining shard has a complete copy. */
   readonly incomplete: readonly Interval[];
+}
+
+interface ReadPlan extends RecoveryPlan {
+  /** By shard number. */
+  readonly standings: readonly Standing[];
 }
 
 function conflict(detail: string): ReplicaError {
@@ -68,7 +77,14 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
     replaced[0],
   );
   const lostIds = replaced.map((number) => before.shards[number]?.clusterId).join();
-  const recovery = { replaced: lostIds, losses: withRecorded(losses, candidates, lostIds) };
+  // The lost shard 0 may have committed the parts that the intact shards are about to drop.
+  const dropped = (replaced.includes(0) ? intact : []).flatMap(({ state, written = [] }) =>
+    written
+      .flatMap((range) => clip(state.owned, range))
+      .map(({ start, end }) => ({ start, end, lost: "recentWrites" as const })),
+  );
+  const known = withRecorded([...losses, ...dropped], candidates, lostIds);
+  const recovery = { replaced: lostIds, losses: known };
   const restored = { ...(states[0]?.map ?? before), recovery };
   const gap = replaced.includes(0) ? VERSION_GAP : 1;
   const version = Math.ceil(restored.version / gap) * gap;
@@ -125,11 +141,13 @@ function isReplacement(
 export async function readPlan(
   shards: readonly ShardClient[],
   deadline: Deadline,
-): Promise<RecoveryPlan | null> {
+): Promise<ReadPlan | null> {
   const fingerprint = (): string => JSON.stringify(shards.map(stateOf).map(fingerprintOf));
   await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
   const first = fingerprint();
+  const standings = await Promise.all(shards.map((one) => one.call("standing", null, deadline)));
   const candidates = shards.map((shard) => ({
+    written: standings[shard.number]?.written ?? [],
     clusterId: shard.clusterId,
     members: shard.report?.members ?? shard.links.map(({ address }) => address),
     state: stateOf(shard),
@@ -144,5 +162,49 @@ export async function readPlan(
   await Promise.all(
     shards.map((one) => (isOrdered(one.number) ? one.sync(deadline) : one.readBarrier(deadline))),
   );
-  return first === fingerprint() ? plan : null;
+  return first === fingerprint() ? { ...plan, standings } : null;
+}
+
+/**
+ * Catches the shards up on what their resets would lose: a demotion of the store, and the prepared
+ * parts that shard 0 has committed. @returns whether it has proposed anything, so the plan is stale
+ */
+export async function catchUp(
+  shards: readonly ShardClient[],
+  { replaced, standings }: ReadPlan,
+  deadline: Deadline,
+): Promise<boolean> {
+  const intact = standings.filter((_, number) => !replaced.includes(number));
+  const isDemoted = (intact.length > 0 ? intact : standings).some((one) => one.isDemoted);
+  let hasProposed = false;
+  for (const [number, { parts, ...standing }] of standings.entries()) {
+    const [home, shard] = [shards[0], shards[number]];
+    if (home === undefined || shard === undefined) continue;
+    const propose = (command: Command): Promise<unknown> => {
+      hasProposed = true;
+      return shard.call("propose", { command, writer: null }, deadline);
+    };
+    if (isDemoted && !standing.isDemoted && replaced.includes(number))
+      await propose({ type: "archive", step: { type: "demote" } });
+    if (parts.length === 0 || !(replaced.includes(0) || replaced.includes(number))) continue;
+    const oldest = Math.min(...parts.map(({ snapshot }) => snapshot));
+    for await (const queued of decisionsOf(home, { shard: number, after: oldest }, deadline)) {
+      const at = { term: shard.report?.term ?? 0, revision: shard.position.revision };
+      const command = lateFinish(queued, parts, at);
+      if (command !== null) await propose(command);
+    }
+  }
+  return hasProposed;
+}
+
+async function* decisionsOf(home: ShardClient, from: RequestOf<"decisions">, deadline: Deadline) {
+  for (let after: number | undefined = from.after; after !== undefined; ) {
+    const page: ResponseOf<"decisions"> = await home.call(
+      "decisions",
+      { ...from, after },
+      deadline,
+    );
+    yield* page;
+    after = page.at(-1)?.revision;
+  }
 }

@@ -126,12 +126,12 @@ function fromMember(
   return member.salvage(path, async (engine, salvaged) => {
     const summary = await checkState(engine, request.onValue);
     const sharding = salvageShard(summary, request);
-    const lineage = recoveryOf(salvaged);
+    const lineage = { ...recoveryOf(salvaged), keepsLedger: isSharded(sharding) };
     return { state: found(engine, request, { ...summary, sharding, lineage }), salvaged };
   });
 }
 
-interface Lineage extends Pick<NewCluster, "origin" | "isReadOnly"> {
+interface Lineage extends Pick<NewCluster, "origin" | "isReadOnly" | "keepsLedger"> {
   readonly revisionMin?: number;
 }
 

@@ -1,11 +1,36 @@
 /** Exports and extends a salvaged state, which no node is running on. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Archive, ArchiveError, type Catalog, readLog } from "../../archive/index.ts";
-import { type Engine, NO_ORIGIN, StateMachine } from "../../mvcc/index.ts";
+import { encodeCommand, lateFinish, ledgerOf } from "../../kv/index.ts";
+import { type Engine, EngineReader, NO_ORIGIN, StateMachine } from "../../mvcc/index.ts";
+import { toLogIndex } from "../../raft/index.ts";
 import type { SnapshotSource, StateSummary } from "../../replica/index.ts";
+
+const DECISIONS_PER_PAGE = 256;
 
 export function summaryOf(engine: Engine): StateSummary {
   return StateMachine.open(engine).summary;
+}
+
+/** Applies a shard's prepared parts that shard 0 has committed, as a restore drops all parts. */
+export function finishParts(engine: Engine, home: Engine): void {
+  const machine = StateMachine.open(engine);
+  const { settings } = machine.summary;
+  const { parts } = ledgerOf(settings);
+  const [shard, reader] = [settings.sharding?.shard ?? 0, new EngineReader(home)];
+  if (parts.length === 0) return;
+  let page = reader.decisions(shard, 0, DECISIONS_PER_PAGE);
+  for (let last = page.at(-1); last !== undefined; last = page.at(-1)) {
+    for (const queued of page) {
+      const { appliedIndex, appliedTerm: term, revision } = machine.summary;
+      const command = lateFinish(queued, parts, { term, revision });
+      if (command === null) continue;
+      const index = toLogIndex(appliedIndex + 1);
+      const data = encodeCommand({ origin: 0, sequence: 0, timestampMs: Date.now() }, command);
+      machine.apply([{ type: "command", index, term, data }], NO_ORIGIN);
+    }
+    page = reader.decisions(shard, last.revision, DECISIONS_PER_PAGE);
+  }
 }
 
 /** Exports the state as the chunks of a backup. */

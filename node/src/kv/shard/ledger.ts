@@ -9,7 +9,10 @@ import type {
   Decision,
   Ledger,
   Participant,
+  PartSummary,
   PlainCommand,
+  QueuedDecision,
+  Stamp,
 } from "../types.ts";
 
 const NO_LEDGER: Ledger = { participants: [], handedOver: 0, parts: [] };
@@ -60,6 +63,21 @@ const DECISIONS: Readonly<Record<Decision["type"], true>> = {
 
 export function isDecision(command: Command): boolean {
   return command.type === "shard" && command.step.type in DECISIONS;
+}
+
+/**
+ * Builds the command with which a recovery applies a committed part in the place of shard 0.
+ * @param at the term and revision of the part's shard, which a salvage may have raised
+ * @returns null if the decision isn't about one of these parts
+ */
+export function lateFinish(
+  { revision, decision: step }: QueuedDecision,
+  parts: readonly Pick<PartSummary, "id">[],
+  at: Pick<Stamp, "term" | "revision">,
+): Command | null {
+  if (step.type !== "finish" || !parts.some(({ id }) => id === step.id)) return null;
+  const stamp = { term: at.term, revision: Math.max(revision, at.revision + 1), after: 0 };
+  return { type: "stamped", stamp, command: { type: "shard", step } };
 }
 
 /** Returns the command that a stamp wraps, or the command itself. */

@@ -83,6 +83,8 @@ export interface NewCluster {
   readonly origin?: TimelineOrigin;
   /** Whether the new cluster starts read-only. */
   readonly isReadOnly?: boolean;
+  /** Whether prepared parts and queued decisions stay, for the recovery of this one shard. */
+  readonly keepsLedger?: boolean;
 }
 
 /**
@@ -104,7 +106,7 @@ export function forceNewCluster(
   const inherited = inheritSettings(settings, { ...source, revision }, stats.revision);
   const regrouped = sharding && { sharding: { ...sharding, regroupedAt: revision } };
   batch.put(SETTINGS_KEY, encodeSettings({ ...inherited, ...regrouped }));
-  dropLedger(engine, batch);
+  if (source.keepsLedger !== true) dropLedger(engine, batch);
   if (sharding !== undefined) stats.shardingIndex = stats.appliedIndex;
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, configuration));
@@ -125,8 +127,8 @@ function dropLedger(engine: Engine, batch: EngineBatch): void {
 }
 
 function inheritSettings(
-  { demotedAt, archive, ledger: _, ...settings }: ClusterSettings,
-  { origin = "snapshot", isReadOnly, revision }: Omit<NewCluster, "configuration">,
+  { demotedAt, archive, ledger, ...settings }: ClusterSettings,
+  { origin = "snapshot", isReadOnly, keepsLedger, revision }: Omit<NewCluster, "configuration">,
   parentRevision: number,
 ): ClusterSettings {
   const isSameStore = origin === "recovery";
@@ -136,6 +138,7 @@ function inheritSettings(
   return {
     ...settings,
     ...(archive && { archive: { ...archive, isReplaced, cancellation: "", restored } }),
+    ...(keepsLedger === true && ledger && { ledger }),
     ...(isDemoted && { demotedAt: revision }),
   };
 }

@@ -6,7 +6,7 @@ import type { RequestOf, ResponseOf } from "../rpc/calls.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 
 /** Maximum decisions in one response. A shard that has more to apply calls again. */
-const DECISIONS_MAX = 256;
+export const DECISIONS_MAX = 256;
 const CONFIRMED_MAX = 4096;
 const CONFIRM_MS = 1000;
 

@@ -134,6 +134,14 @@ export interface Grant {
   readonly hasMore: boolean;
 }
 
+/** What a recovery must know of a shard, beyond its ranges. */
+export interface Standing {
+  readonly isDemoted: boolean;
+  readonly parts: readonly { readonly id: number; readonly snapshot: number }[];
+  /** A few ranges that cover all keys which the prepared parts write. */
+  readonly written: readonly Interval[];
+}
+
 export interface KeyAt {
   readonly key: Uint8Array;
   readonly revision: Revision | null;
@@ -199,6 +207,9 @@ interface Methods {
   backup: [string, string];
   /** Responds with the renewals of login tokens since a cursor. */
   logins: [string, RenewalPage];
+  standing: [null, Standing];
+  /** Responds with the next decisions that shard 0 has queued for a shard, or with none. */
+  decisions: [{ readonly shard: number; readonly after: number }, readonly QueuedDecision[]];
 }
 
 export type Method = keyof Methods;
@@ -355,6 +366,15 @@ export const FORMATS: {
       hasMore: flag,
     }),
   ],
+  standing: [
+    nothing,
+    struct({
+      isDemoted: flag,
+      parts: list(struct({ id: u64, snapshot: u64 })),
+      written: list(intervalFormat),
+    }),
+  ],
+  decisions: [struct({ shard: u64, after: u64 }), list(queuedDecisionFormat)],
 };
 
 export const methodFormat: Format<Method> = oneOf(
