@@ -1,10 +1,12 @@
 /** Shards of which no data directory is left. Each test continues where the last one ended. */
 import assert from "node:assert/strict";
+import { createReadStream } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import type { RangeLoss } from "@kvcluster/protocol";
+import type { ArchivedChanges, RangeLoss } from "@kvcluster/protocol";
 import { kv as runKv } from "../../../cli/testing/cli.ts";
+import { scanBackup } from "../../../node/src/backup/restore/backup-reader.ts";
 import { archived, TestArchive, wipe } from "../archive/archive.test-kit.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -116,6 +118,23 @@ scenario("the archive follows the store after a shard was abandoned", async () =
   await awaitArchive();
   assert.deepEqual(await archive.dump(), expected);
 });
+
+scenario(
+  "the archive shows a write over two shards as one change, and exports one moment",
+  async () => {
+    const keys = ["0/both", "1/both"];
+    const { revision } = await store
+      .via(0)
+      .batch(keys.map((key) => ({ type: "put", key, value: "" })));
+    for (const key of keys) expected[key] = "";
+    await awaitArchive();
+    const { changes } = await archive.run<ArchivedChanges>("changes", "--limit", 2);
+    assert.partialDeepStrictEqual(changes[0], { revision, puts: 2 });
+    const exported = join(archive.directory, "exported.kvsnap");
+    await archive.run("export", "--file", exported);
+    assert.ok((await scanBackup(createReadStream(exported), () => undefined)).pointInTime);
+  },
+);
 
 for (const shard of [1, 0]) {
   scenario(`shard ${shard} alone is rebuilt from the archive`, async () => {

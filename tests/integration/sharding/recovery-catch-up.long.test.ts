@@ -1,11 +1,12 @@
-/** Recoveries of shards that have missed a commit or a demotion. */
+/** Recoveries of shards that have missed a commit, a demotion or a key. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { createReadStream } from "node:fs";
+import { createReadStream, readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { scanBackup } from "../../../node/src/backup/restore/backup-reader.ts";
 import { programOf } from "../../program.test-kit.ts";
+import { loseAll, wipe } from "../archive/archive.test-kit.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
@@ -114,4 +115,18 @@ scenario("a demoted store stays demoted, even if a shard's survivor is from befo
     await assert.rejects(store.via(0).put(key, ""), { code: "DEMOTED" });
   await store.via(0).admin.promoteCluster();
   await store.via(0).put("2/key", "");
+});
+
+scenario("an abandoned shard's replacement must have the store's key ring", async () => {
+  const node = nodeOf(store, 2);
+  const ring = readFileSync(node.keyRing);
+  const abandon = ["--abandon", await lose(store, 2)];
+  await loseAll(node);
+  await rebuild(store, 2, abandon);
+  await assert.rejects(recover(store), /all shards need the same key ring/);
+  await wipe(node);
+  writeFileSync(node.keyRing, ring);
+  await rebuild(store, 2, abandon);
+  await recover(store);
+  await contentsOf(store);
 });

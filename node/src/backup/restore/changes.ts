@@ -43,16 +43,15 @@ export async function listChanges(reader: Reader, query: ChangesQuery): Promise<
   const end = store.periods.at(-1)?.to;
   if (end === undefined) throw notRestorable([], reader.target);
   const from = query.from ?? defaultStart(store.home, reader.target);
-  const changes: ArchivedChange[] = [];
+  let changes: ArchivedChange[] = [];
+  let omitted = 0;
   const keepLast = (): void => {
-    changes.sort((a, b) => a.timeMs - b.timeMs || a.revision - b.revision);
-    changes.splice(0, changes.length - query.limit);
+    changes = byRevision(changes);
+    omitted += changes.splice(0, changes.length - query.limit).length;
   };
-  let count = 0;
   const state = createState(reader, `${reader.scratch()}/0`);
   const listen = (timesMs: ReadonlyMap<number, number>): void => {
     const found = readChanges(state, timesMs, query).filter((one) => compareTo(one, from) > 0);
-    count += found.length;
     for (const change of found) changes.push(change);
     if (changes.length >= 2 * query.limit) keepLast();
   };
@@ -72,7 +71,28 @@ export async function listChanges(reader: Reader, query: ChangesQuery): Promise<
   }
   keepLast();
   const gaps = gapsBetween(store.periods, from, reader.target);
-  return { timeline, parent, from, changes, omitted: count - changes.length, end, gaps };
+  return { timeline, parent, from, changes, omitted, end, gaps };
+}
+
+/** Sorts changes, and joins the parts of a write that spans shards. */
+function byRevision(changes: readonly ArchivedChange[]): ArchivedChange[] {
+  const joined = new Map<number, ArchivedChange>();
+  for (const one of changes) {
+    const {
+      puts = 0,
+      deletes = 0,
+      keys = [],
+      timeMs = one.timeMs,
+    } = joined.get(one.revision) ?? {};
+    joined.set(one.revision, {
+      revision: one.revision,
+      timeMs: Math.min(timeMs, one.timeMs),
+      puts: puts + one.puts,
+      deletes: deletes + one.deletes,
+      keys: [...keys, ...one.keys].slice(0, KEYS_SHOWN_MAX),
+    });
+  }
+  return [...joined.values()].sort((one, other) => one.revision - other.revision);
 }
 
 function gapsBetween(

@@ -104,7 +104,7 @@ function encodeShards(shards: readonly BuiltShard[], clusterId: string): AsyncIt
     });
   const parts = exports.map((one) => ({ next: async () => one.next(), close: () => one.close() }));
   return encodeShardedBackup(
-    { ...origin, isPointInTime: false },
+    { ...origin, isPointInTime: true },
     { revision: revisionOf(shards), states, parts },
   );
 }
