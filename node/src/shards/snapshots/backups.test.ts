@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
 import type { ShardStep } from "../../kv/index.ts";
 import { Deadline } from "../../replica/index.ts";
 import type { ShardsOptions } from "../ports.ts";
 import type { Topology } from "../routing/topology.ts";
+import { Signal } from "../tasks.ts";
 import { Backups } from "./backups.ts";
 import { OPEN_SNAPSHOTS_MAX, OpenSnapshots, SNAPSHOT_IDLE_MS } from "./open-snapshots.ts";
 
@@ -50,8 +52,9 @@ function makeStore() {
   };
   const home = makeShard(0);
   const deadline = (ms: number) => new Deadline(setup.runtime, ms);
-  const topology = { home, own: home, shards: [home, makeShard(1)], deadline };
-  return { world, home, backups: new Backups(setup, topology as unknown as Topology) };
+  const changed = new Signal();
+  const topology = { home, own: home, shards: [home, makeShard(1)], deadline, changed };
+  return { world, home, changed, backups: new Backups(setup, topology as unknown as Topology) };
 }
 
 test("if pausing writes for a backup takes too long, the backup discards its snapshots and starts over", async () => {
@@ -64,6 +67,23 @@ test("if pausing writes for a backup takes too long, the backup discards its sna
   };
   assert.equal((await backups.open(5000))?.parts.length, 2);
   assert.deepEqual([world.opened, world.closed, home.position.state.pausedAt], [4, 2, 0]);
+});
+
+test("a backup starts over as soon as its pause has ended, without waiting for a stalled shard", async () => {
+  const { world, changed, backups } = makeStore();
+  const stall = Promise.withResolvers<void>();
+  world.beforeOpen = async () => {
+    if (world.opened > 1) return;
+    await backups.endOverduePause();
+    world.nowMs += 501;
+    await backups.endOverduePause();
+    changed.notify();
+    await stall.promise;
+  };
+  assert.equal((await backups.open(2000))?.parts.length, 2);
+  stall.resolve();
+  await nextTurn();
+  assert.deepEqual([world.opened, world.closed], [4, 2]);
 });
 
 test("during a backup, a member can resend a snapshot chunk, limits its open snapshots, and closes idle ones", async () => {

@@ -71,7 +71,7 @@ export class Backups {
         tolerate(error);
         // Wait as long as the failed backup attempt took, so writes pause at most half the time.
         const restMs = Math.max(TICK_MS, runtime.monotonicMs() - startedMs);
-        if (deadline.leftMs < 2 * restMs) throw error;
+        if (deadline.leftMs < restMs + freezeMsOf(this.#options)) throw error;
         await sleep(runtime, restMs);
       }
     }
@@ -101,12 +101,24 @@ export class Backups {
     });
     if (paused.type === "failed") throw busy();
     const parts: RemoteSnapshot[] = [];
-    const [opened] = await Promise.allSettled([this.#open(paused.revision, parts, deadline)]);
+    const opening = Promise.allSettled([this.#open(paused.revision, parts, deadline)]);
+    const [opened] = (await this.#whilePaused(paused.revision, opening)) ?? [];
     const hasLasted = await resume(home, paused.revision);
-    if (opened.status === "fulfilled" && hasLasted) return opened.value;
-    for (const part of parts) part.close();
-    if (opened.status === "rejected") throw opened.reason;
-    throw new ReplicaError("OVERLOADED", "the pause ended before all shards had opened a snapshot");
+    if (opened?.status === "fulfilled" && hasLasted) return opened.value;
+    void opening.then(() => {
+      for (const part of parts) part.close();
+    });
+    if (opened?.status === "rejected") throw opened.reason;
+    throw ended();
+  }
+
+  /** Waits for a task. @returns null if the pause ends first, which leaves time for a retry */
+  async #whilePaused<T>(revision: number, task: Promise<T>): Promise<T | null> {
+    const { home, changed } = this.#topology;
+    let result: T | null = null;
+    while (result === null && stateOf(home).pausedAt === revision)
+      result = await Promise.race([task, changed.wait().then(() => null)]);
+    return result;
   }
 
   /** Opens a snapshot on each shard, and adds it to `parts` for the caller to close. */
@@ -118,12 +130,17 @@ export class Backups {
     const { shards, home } = this.#topology;
     // Wait for the writes that had their revisions before the pause, and for the decisions.
     await Promise.all(shards.map((shard) => shard.sync(deadline)));
+    if (stateOf(home).pausedAt !== revision) throw ended();
     const states = shards.map(stateOf);
     for (const shard of shards)
       parts.push(new RemoteSnapshot(this.#options.runtime, shard, revision));
     const opened = await Promise.all(parts.map((part) => part.open(deadline)));
     return { ...first(opened), clusterId: home.clusterId, revision, states, parts };
   }
+}
+
+function ended(): ReplicaError {
+  return new ReplicaError("OVERLOADED", "the pause ended before all shards had opened a snapshot");
 }
 
 function busy(): ReplicaError {
