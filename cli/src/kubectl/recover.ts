@@ -214,12 +214,18 @@ async function describeAbandoned({ found }: Recovery, parts: PluginParts): Promi
     throw new UsageError("--abandon needs a shard other than shard 0, which holds the leases");
   const { options } = await connectToPods(found, entryPods({ ...found, shards: others }), parts);
   await using client = await createClient(options);
-  const ranges = lostRanges(await client.admin.shards(), [cluster.shard]);
+  const status = await client.admin.shards();
+  // Recovered shards rejoin together, so this one can't wait until the others are back.
+  const down = status.shards.flatMap(({ number, available }) =>
+    available || number === cluster.shard ? [] : number,
+  );
+  const ranges = lostRanges(status, [cluster.shard, ...down]);
   // Imported on demand, so that other commands start without it.
   const { describeRange } = await import("@kvcluster/client/health");
   const lines = ranges.map((range) => `  ${describeRange(range)}`);
   const head = "Unless a member or the archive has them, the keys of these ranges are lost:";
-  return lines.length === 0 ? "The shard owns no keys." : [head, ...lines].join("\n");
+  const notes = down.map((one) => `Shard ${one} is down too, so the list includes its ranges.`);
+  return lines.length === 0 ? "The shard owns no keys." : [head, ...lines, ...notes].join("\n");
 }
 
 /** Returns repair advice for the other shards that have lost their quorum or their data. */

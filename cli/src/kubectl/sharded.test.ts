@@ -157,6 +157,21 @@ test("kubectl kv recover --abandon names the lost ranges, needs a confirmation, 
   assert.ok(!calls().some((call) => call.includes("create --filename")));
 });
 
+test("kubectl kv recover --abandon works while a second shard is lost, whose recovery waits for the first", async (t) => {
+  const all = shardsOf({ ranges: [rangeOf("", "m", 0), rangeOf("t", null, 2)] }, 3);
+  const shards = all.shards.map((one) => ({ ...one, available: one.number === 0 }));
+  const server = createHttpServer((_, response) => response.end(JSON.stringify({ ...all, shards })));
+  const port = await listenOn(server);
+  t.after(() => server.close());
+  const { plugin } = fakeKubectl({
+    ...sharded(["Serving", "QuorumLost", "QuorumLost"], port),
+    "get kvrestores": { out: { items: [] } },
+  });
+  const { out, err } = await plugin(["recover", "store-s1", "--abandon", "--dry-run"]);
+  assert.match(out, /abandon: true/, err);
+  assert.match(err, /"m" to .*\nShard 2 is down too/);
+});
+
 test("kubectl kv recover offers a shard without a survivor the archive, and abandons it only on request", () => {
   const blank = [{ name: "store-s1-0", isVoter: true, state: "lost" } as MemberReport];
   const otherShards = [{ shard: 0, name: "store" } as Shard];
