@@ -73,6 +73,8 @@ export class ContinuousBackup {
   async execute(caller: Caller, action: BackupAction): Promise<BackupStatus> {
     this.#gate.replicaForAdmin(caller);
     const act = async (): Promise<BackupStatus> => {
+      // Don't make the other shards read-only for a demotion that must fail.
+      if (action === "demote") await this.#gate.checkShards(caller);
       const [home, ...others] = await this.#askShards(caller, action);
       if (home === undefined)
         throw new ApiError("NOT_BOOTSTRAPPED", "this shard isn't part of a store");
