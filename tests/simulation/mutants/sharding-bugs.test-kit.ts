@@ -44,6 +44,7 @@ function edit(file: string, find: string, replace = ""): Edit {
 const LOST_DECISION = [
   "atomic",
   "serial",
+  "once",
   "nothingLost",
   "oneOwner",
   "watch",
@@ -194,7 +195,8 @@ export const shardingBugs: readonly Mutant[] = [
     bug: "the target keeps its copies of the keys of a lease that has ended",
     seenIn: PROTOCOL,
     edits: [edit("kv/apply/lease.ts", "sink.load(key, undefined, record);")],
-    caughtBy: violates("nothingLost"),
+    // Storage asserts that a lease ends without keys.
+    caughtBy: { ...violates(), properties: [PROPERTIES.nothingLost, "no crash without a cause"] },
   },
   {
     bug: "the target installs a batch out of order",
