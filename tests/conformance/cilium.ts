@@ -13,27 +13,30 @@ export const ciliumSuite: string = `${MODULE}/${TESTED} ${VERSION}`;
 
 /** All tests share one store, as they share one etcd in Cilium's own runs. */
 const main = `package kvstore
-import ("encoding/json"; "net/http"; "os")
+import ("context"; "encoding/json"; "net/http"; "os"; "google.golang.org/grpc")
+type storeToken struct{}
+func (storeToken) RequireTransportSecurity() bool { return false }
+func (storeToken) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+  return map[string]string{"token": store.Token}, nil
+}
+var store struct { Endpoints []string; Token string }
+var withToken = grpc.WithPerRPCCredentials(storeToken{})
 func init() {
   resp, err := http.Get(os.Getenv("NEW_STORES"))
   if err != nil { panic(err) }
-  var store struct { Endpoints []string; Token string }
   if err := json.NewDecoder(resp.Body).Decode(&store); err != nil { panic(err) }
   etcdDummyAddress = "http://" + store.Endpoints[0]
-  os.Setenv("STORE_TOKEN", store.Token)
   os.Setenv("INTEGRATION_TESTS", "true")
 }
 `;
 
+const withToken = (config: string): string =>
+  `\t${config}.DialOptions = append(${config}.DialOptions, withToken)\n$&`;
+
 const PATCHES = [
   // Give the clients a token.
-  ["etcd.go", "\tconfig.Context = ctx\n", '$&\tconfig.Token = os.Getenv("STORE_TOKEN")\n'],
-  ["etcd_test.go", '\t"slices"\n', '\t"os"\n$&'],
-  [
-    "etcd_test.go",
-    /\t\w+, err := etcdAPI\.New\(cfg\)/g,
-    '\tcfg.Token = os.Getenv("STORE_TOKEN")\n$&',
-  ],
+  ["etcd.go", "\tconfig.Context = ctx\n", withToken("config")],
+  ["etcd_test.go", /\t\w+, err := etcdAPI\.New\(cfg\)/g, withToken("cfg")],
   // Leave out the test of etcd's users and roles.
   ["etcd_test.go", "func TestUserManagement(", "func userManagement("],
 ] as const;
