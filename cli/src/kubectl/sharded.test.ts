@@ -158,9 +158,11 @@ test("kubectl kv recover --abandon names the lost ranges, needs a confirmation, 
 });
 
 test("kubectl kv recover --abandon works while a second shard is lost, whose recovery waits for the first", async (t) => {
-  const all = shardsOf({ ranges: [rangeOf("", "m", 0), rangeOf("t", null, 2)] }, 3);
-  const shards = all.shards.map((one) => ({ ...one, available: one.number === 0 }));
-  const server = createHttpServer((_, response) => response.end(JSON.stringify({ ...all, shards })));
+  const all = shardsOf({ ranges: [rangeOf("", "m", 0), rangeOf("t", null, 2)] }, 1);
+  const shards = [...all.shards, { ...all.shards[1], number: 2 }];
+  const server = createHttpServer((_, response) =>
+    response.end(JSON.stringify({ ...all, shards })),
+  );
   const port = await listenOn(server);
   t.after(() => server.close());
   const { plugin } = fakeKubectl({
