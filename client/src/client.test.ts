@@ -51,6 +51,17 @@ test("the retry budget limits retries across all calls", async () => {
   assert.equal(node.received.length, 7);
 });
 
+test("retries for a shard that is down leave the retry budget to other calls", async () => {
+  const node = await startBackend("a");
+  node.behaviour = reject("SHARD_UNAVAILABLE");
+  const client = open([node], { limits: { retryBudgetMax: 2, retryBudgetRatio: 0 } });
+  for (let i = 0; i < 2; i += 1) await failure(client.get("k"));
+  assert.equal(node.received.length, 4);
+  node.behaviour = reject("NO_LEADER");
+  await failure(client.get("k"));
+  assert.equal(node.received.length, 7);
+});
+
 test("retrying a write that only waited for a free connection uses no retry budget", async () => {
   const node = await startBackend("a");
   node.behaviour = (request, response) => {

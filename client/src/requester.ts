@@ -84,6 +84,8 @@ const LAST_WRITE_MS = 20;
 export class Requester {
   readonly #parts: RequesterOptions;
   readonly #budget: RetryBudget;
+  /** The budget for retries that wait for a shard, so that they can't use up those of others. */
+  readonly #shardBudget: RetryBudget;
   readonly #closing = new AbortController();
   #calls = 0;
   #clusterId: string | null = null;
@@ -91,6 +93,7 @@ export class Requester {
   constructor(parts: RequesterOptions) {
     this.#parts = parts;
     this.#budget = new RetryBudget(parts.limits);
+    this.#shardBudget = new RetryBudget(parts.limits);
   }
 
   /** The number of pending calls. */
@@ -119,6 +122,7 @@ export class Requester {
     }
     this.#calls += 1;
     this.#budget.deposit();
+    this.#shardBudget.deposit();
     const deadline = new AbortController();
     const timer = setTimeout(() => deadline.abort(new Error("deadline")), timeoutMs);
     const signals = [deadline.signal, this.#closing.signal];
@@ -196,15 +200,16 @@ export class Requester {
     // Retrying a request that was never sent, or a slow read of one key, adds little load to the
     // nodes, so it doesn't use the retry budget.
     const isFree = wasOnlyQueued(view) || isSlowGet(call, performance.now() - sentMs, limits);
+    const signals = this.#endings(state);
+    const error = toError({ view, verdict, failure, signals, earlier: state.lastError });
+    const budget = error.code === "SHARD_UNAVAILABLE" ? this.#shardBudget : this.#budget;
     const isOver =
       judged !== "retry" ||
       state.signal.aborted ||
       state.attempts >= limits.attemptsMax ||
       (state.isUncertain && performance.now() - state.startedMs >= limits.repeatMsMax) ||
-      !(isFree || this.#budget.withdraw());
+      !(isFree || budget.withdraw());
     leader.suspect();
-    const signals = this.#endings(state);
-    const error = toError({ view, verdict, failure, signals, earlier: state.lastError });
     if (isOver) throw error;
     state.lastError = error;
     return { type: "again", afterMs: this.#pauseBefore(state, failure) };
