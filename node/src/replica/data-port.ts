@@ -83,6 +83,11 @@ export interface ReplicaSummary
  */
 export interface ReplicaPort {
   /**
+   * The shards that the request needs: bit n is shard n. 0 or absent in an unsharded store. Limits
+   * on concurrency apply to each set separately, so that a slow shard delays only its own requests.
+   */
+  readonly shards?: number | undefined;
+  /**
    * Replicates a command, and resolves when this replica has applied it. A command that the state
    * machine rejects resolves with a result of the type `failed`.
    *

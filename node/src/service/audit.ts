@@ -315,6 +315,10 @@ export class AuditedReplica implements ReplicaPort {
     this.#actor = actor;
   }
 
+  get shards(): number | undefined {
+    return this.#replica.shards;
+  }
+
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
     const whole = describeCommand(command, null);
     if (whole === null) return await this.#replica.propose(command, deadlineMs);

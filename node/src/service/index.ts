@@ -62,7 +62,7 @@ export { type Holder, ifCreatedAt, type Waiter } from "./lease/locks.ts";
 export { type ApiLog, LineLimit, limitErrorLines } from "./limits/logging-rate.ts";
 export { MemoryBudget, type MemoryClient, type MemoryUsage } from "./limits/memory-budget.ts";
 export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
-export { Semaphore } from "./limits/semaphore.ts";
+export { Semaphore, ShardSemaphores } from "./limits/semaphore.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
 export type { AppliedEvent, Change } from "./watch/changes.ts";

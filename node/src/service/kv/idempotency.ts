@@ -166,7 +166,8 @@ export class IdempotentWriter {
 
   #propose(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
     if (!scansRange(command)) return this.#enqueue(replica, caller, command);
-    return this.#rangeWindows.run({ ...caller, size: 1 }, async (deadlineMs) => {
+    const { shards } = replica;
+    return this.#rangeWindows.run({ ...caller, shards, size: 1 }, async (deadlineMs) => {
       const startedMs = performance.now();
       const proposed = await this.#enqueue(replica, { ...caller, deadlineMs }, command);
       const { result } = proposed;
@@ -181,7 +182,8 @@ export class IdempotentWriter {
 
   #enqueue(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
     const { identity, deadlineMs } = caller;
-    return this.#windows.run({ identity, size: weightOf(command), deadlineMs }, (leftMs) =>
+    const use = { identity, shards: replica.shards, size: weightOf(command), deadlineMs };
+    return this.#windows.run(use, (leftMs) =>
       this.#proposeNow(replica, { ...caller, deadlineMs: leftMs }, command),
     );
   }

@@ -230,7 +230,8 @@ export class ReadView {
     const { replica, client, waitMs } = this.reader;
     const bytesMax = Math.min(PAGE_BYTES_MAX, this.options.limits.pageBytesMax);
     const { pages, counts } = this.options.memory;
-    return await (request.countMax > 0 ? counts : pages).run(client, waitMs, async () => {
+    const slots = request.countMax > 0 ? counts : pages;
+    return await slots.runOn({ client, shards: replica.shards }, waitMs, async () => {
       // Yield before each scan, so that hundreds of short ranges don't block the event loop.
       const defer = (): Promise<void> => nextSlice(this.options, this.reader);
       await defer();

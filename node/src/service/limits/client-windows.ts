@@ -26,6 +26,8 @@ export interface WindowLimits {
 /** Describes a task that needs room in a shared queue: its client, size and deadline. */
 export interface WindowUse {
   readonly identity: Identity | null;
+  /** As `ReplicaPort.shards`. A client has one window for each set, as each shard has a queue. */
+  readonly shards?: number | undefined;
   readonly size: number;
   readonly deadlineMs: number;
 }
@@ -60,7 +62,7 @@ export class ClientWindows {
    * @throws ApiError OVERLOADED, DEADLINE_EXCEEDED; the task doesn't run then
    */
   async run<T>(use: WindowUse, task: (deadlineMs: number) => Promise<T>): Promise<T> {
-    const window = this.#windowOf(use.identity);
+    const window = this.#windowOf(use);
     const size = use.size + this.#limits.overheadSize;
     let { deadlineMs } = use;
     if (window.waiters.size === 0 && this.#fits(window, size)) window.runningSize += size;
@@ -120,12 +122,12 @@ export class ClientWindows {
     if (window.runningSize === 0) this.#windows.delete(window.key);
   }
 
-  #windowOf(identity: Identity | null): Window {
+  #windowOf({ identity, shards }: WindowUse): Window {
     // Cache the client's key: building and hashing it costs more than the rest of `run`.
     if (this.#last.identity !== identity) {
       this.#last = { identity, key: identity === null ? "" : clientKey(identity) };
     }
-    const { key } = this.#last;
+    const key = shards ? `${shards}/${this.#last.key}` : this.#last.key;
     const known = this.#windows.get(key);
     if (known !== undefined) return known;
     const window = { key, runningSize: 0, waitingSize: 0, waiters: new Set<Waiter>() };

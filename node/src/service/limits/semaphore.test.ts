@@ -60,3 +60,15 @@ test("one client's tasks leave a slot for another client", async () => {
   await Promise.all(flood);
   assert.equal(slots.inUse, 0);
 });
+
+test("the tasks that wait for one shard leave slots to those of another", async () => {
+  const slots = new Semaphore(6, 2);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const run = (subject: string, shards: number, task: () => Promise<void>) =>
+    slots.runOn({ client: { issuer: "", subject }, shards }, 60_000, task);
+  const stalled = [..."aaabbbcccddd"].map((subject) => run(subject, 0b100, () => promise));
+  assert.equal(slots.inUse, 4);
+  await run("a", 0b010, async () => resolve());
+  await Promise.all(stalled);
+  assert.equal(slots.inUse, 0);
+});

@@ -9,6 +9,18 @@ import { currentOwner, type TaskOwner } from "./scheduler.ts";
 
 type Key = string | TaskOwner;
 
+/** Who needs a slot, and for which shards (`ReplicaPort.shards`). */
+export interface SlotUse {
+  readonly client: Identity | null;
+  readonly shards: number | undefined;
+}
+
+/**
+ * A set of shards gets no further slot once it holds this many for each free one, so those that
+ * wait for a slow shard leave some to the others (dynamic thresholds, Choudhury and Hahne 1998).
+ */
+const HELD_PER_FREE_SLOT = 2;
+
 export class Semaphore {
   /** Called when a task has to wait for a slot. */
   onWait: (client: Identity | null) => void = () => undefined;
@@ -17,8 +29,9 @@ export class Semaphore {
   #inUse = 0;
   /** The slots in use, by client. */
   readonly #held = new Map<Key, number>();
+  readonly #heldByShards = new Map<number, number>();
   /** The waiting tasks by client. The first client is served next. */
-  readonly #waiting = new Map<Key, (() => void)[]>();
+  readonly #waiting = new Map<Key, { readonly shards: number; readonly queue: (() => void)[] }>();
 
   constructor(slots: number, slotsPerClient: number = slots) {
     this.#slots = slots;
@@ -36,13 +49,20 @@ export class Semaphore {
    * @param deadlineMs milliseconds from now
    * @throws ApiError DEADLINE_EXCEEDED if no slot is free in time; the task doesn't run
    */
-  async run<T>(client: Identity | null, deadlineMs: number, task: () => Promise<T>): Promise<T> {
+  run<T>(client: Identity | null, deadlineMs: number, task: () => Promise<T>): Promise<T> {
+    return this.runOn({ client, shards: 0 }, deadlineMs, task);
+  }
+
+  /** Like `run`, for a task that may wait for shards. A client has its limit for each set. */
+  async runOn<T>(use: SlotUse, deadlineMs: number, task: () => Promise<T>): Promise<T> {
     const startedMs = performance.now();
-    const key = client === null ? currentOwner() : clientKey(client);
-    if (this.#inUse < this.#slots && this.#mayHoldMore(key)) this.#count(key, 1);
+    const { client, shards = 0 } = use;
+    const own = client === null ? currentOwner() : clientKey(client);
+    const key = shards === 0 ? own : `${shards}/${client === null ? "" : own}`;
+    if (this.#mayHoldMore(key, shards)) this.#count(key, shards, 1);
     else {
       this.onWait(client);
-      await this.#wait(key);
+      await this.#wait(key, shards);
     }
     try {
       if (performance.now() - startedMs >= deadlineMs) {
@@ -50,37 +70,62 @@ export class Semaphore {
       }
       return await task();
     } finally {
-      this.#release(key);
+      this.#count(key, shards, -1);
+      this.#startWaiting();
     }
   }
 
-  #wait(key: Key): Promise<void> {
-    const queue = this.#waiting.get(key) ?? [];
-    this.#waiting.set(key, queue);
-    return new Promise((resolve) => queue.push(resolve));
+  #wait(key: Key, shards: number): Promise<void> {
+    const waiting = this.#waiting.get(key) ?? { shards, queue: [] };
+    this.#waiting.set(key, waiting);
+    return new Promise((resolve) => waiting.queue.push(resolve));
   }
 
-  #mayHoldMore(key: Key): boolean {
+  #mayHoldMore(key: Key, shards: number): boolean {
+    const ofShards = shards === 0 ? 0 : (this.#heldByShards.get(shards) ?? 0);
+    if (ofShards >= HELD_PER_FREE_SLOT * (this.#slots - this.#inUse)) return false;
     return (this.#held.get(key) ?? 0) < this.#slotsPerClient;
   }
 
-  #count(key: Key, change: 1 | -1): void {
-    const held = (this.#held.get(key) ?? 0) + change;
-    if (held === 0) this.#held.delete(key);
-    else this.#held.set(key, held);
+  #count(key: Key, shards: number, change: 1 | -1): void {
+    addTo(this.#held, key, change);
+    if (shards !== 0) addTo(this.#heldByShards, shards, change);
     this.#inUse += change;
   }
 
-  /** Passes the slot to the next client, which then goes to the back of the queue. */
-  #release(releasing: Key): void {
-    this.#count(releasing, -1);
-    for (const [key, queue] of this.#waiting) {
-      if (!this.#mayHoldMore(key)) continue;
+  /** Passes free slots to the next clients, which then go to the back of the queue. */
+  #startWaiting(): void {
+    for (const [key, waiting] of this.#waiting) {
+      if (this.#inUse === this.#slots) return;
+      const { shards, queue } = waiting;
+      if (!this.#mayHoldMore(key, shards)) continue;
       this.#waiting.delete(key);
-      this.#count(key, 1);
+      this.#count(key, shards, 1);
       queue.shift()?.();
-      if (queue.length > 0) this.#waiting.set(key, queue);
-      return;
+      if (queue.length > 0) this.#waiting.set(key, waiting);
     }
   }
+}
+
+/** One semaphore for each set of shards, so that a slow shard delays only the tasks that need it. */
+export class ShardSemaphores {
+  readonly #slots: number;
+  readonly #byShards = new Map<number, Semaphore>();
+
+  constructor(slots: number) {
+    this.#slots = slots;
+  }
+
+  /** Runs a task of the current task owner as soon as its shards have a free slot. */
+  run<T>(shards: number, task: () => Promise<T>): Promise<T> {
+    const semaphore = this.#byShards.get(shards) ?? new Semaphore(this.#slots);
+    this.#byShards.set(shards, semaphore);
+    return semaphore.run(null, Number.POSITIVE_INFINITY, task);
+  }
+}
+
+function addTo<K>(counts: Map<K, number>, key: K, change: number): void {
+  const count = (counts.get(key) ?? 0) + change;
+  if (count === 0) counts.delete(key);
+  else counts.set(key, count);
 }

@@ -21,6 +21,8 @@ export interface ChangeOptions {
   /** Finds the record that a delete removed. See deleted-records.ts. */
   readonly deleted: { find(change: Change): Promise<KvRecord | undefined> };
   readonly sealer: Sealer;
+  /** The shards that the events come from, as `ReplicaPort.shards`. */
+  readonly shards?: number;
 }
 
 /** Converts a key to a Latin-1 string, which sorts alike but is smaller and compares faster. */
@@ -68,6 +70,11 @@ export class Change {
 
   get key(): Uint8Array {
     return fromOrder(this.order);
+  }
+
+  /** The shards that reading the change's values may wait for. */
+  get shards(): number {
+    return this.#options.shards ?? 0;
   }
 
   /** Whether the change created the key. */

@@ -6,7 +6,7 @@
 import { LRUCache } from "lru-cache";
 import { type KvRecord, type Revision, toRevision } from "../../kv/index.ts";
 import type { ScanRequest, ScanResult } from "../../replica/index.ts";
-import { Semaphore } from "../limits/semaphore.ts";
+import { ShardSemaphores } from "../limits/semaphore.ts";
 import { type Change, fromOrder, toOrder } from "./changes.ts";
 
 const SCAN = {
@@ -24,7 +24,7 @@ type ScanPast = (request: ScanRequest & { readonly revision: Revision }) => Prom
 
 export class DeletedRecords {
   readonly #scan: ScanPast;
-  readonly #scans = new Semaphore(1);
+  readonly #scans = new ShardSemaphores(1);
   readonly #records = new LRUCache<string, KvRecord>({
     maxSize: CACHE_BYTES_MAX,
     sizeCalculation: ({ value }, name) => RECORD_BYTES + name.length + value.length,
@@ -37,7 +37,7 @@ export class DeletedRecords {
   }
 
   /** Returns the record that a change deleted, or undefined if the caller must read it. */
-  async find({ revision, order, readAheadTo }: Change): Promise<KvRecord | undefined> {
+  async find({ revision, order, readAheadTo, shards }: Change): Promise<KvRecord | undefined> {
     if (readAheadTo <= order || revision === this.#scattered) return undefined;
     const name = `${revision} ${order}`;
     const scan = async (): Promise<KvRecord | undefined> => {
@@ -54,6 +54,6 @@ export class DeletedRecords {
       }
       return this.#records.get(name);
     };
-    return this.#records.get(name) ?? (await this.#scans.run(null, Number.POSITIVE_INFINITY, scan));
+    return this.#records.get(name) ?? (await this.#scans.run(shards, scan));
   }
 }

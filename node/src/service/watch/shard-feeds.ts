@@ -126,6 +126,7 @@ export class ShardFeeds {
         read: (change, revision) => this.values.read(change, revision),
         deleted: this.#deleted,
         sealer,
+        shards: set,
       },
       cacheBytes,
     );

@@ -47,7 +47,7 @@ import type { ShardClient } from "../rpc/shard-client.ts";
 import { READ_MS } from "../tasks.ts";
 import { first } from "./reads.ts";
 import { type Outcome, type Router, SpanningWrite } from "./spanning-write.ts";
-import { shardsOf, stateOf, type Topology } from "./topology.ts";
+import { type ShardSet, shardsOf, stateOf, type Topology } from "./topology.ts";
 
 /** How long a compaction waits for a shard other than shard 0. */
 const COMPACT_MS = 2000;
@@ -78,6 +78,13 @@ export class RoutedReplica implements ReplicaPort {
     this.#request = request;
     this.#intervals = request.ranges.map(toInterval).filter(hasKeys);
     this.#applier = router.topology.home;
+  }
+
+  get shards(): ShardSet {
+    if (!this.#topology.isSharded) return 0;
+    const pieces = this.#topology.routeAll(this.#intervals);
+    if (typeof pieces === "string") return 0;
+    return pieces.reduce((set, { shard }) => set | (1 << shard.number), 0) || 1;
   }
 
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {

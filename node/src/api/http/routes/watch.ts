@@ -19,7 +19,7 @@ import {
   type EventBatch,
   type KeyRange,
   keyToJson,
-  Semaphore,
+  ShardSemaphores,
   type TaskQueue,
   type Watch,
   type WatchEncoder,
@@ -117,7 +117,7 @@ function toJson({ type, key, created, current, previous }: AppliedEvent): string
 
 /** Encodes a change once for all of its watches, even if they request it during the encoding. */
 class TextCache {
-  static readonly #encodings = new Semaphore(ENCODINGS_MAX);
+  static readonly #encodings = new ShardSemaphores(ENCODINGS_MAX);
   readonly #withPrevious: boolean;
   readonly #texts = new WeakMap<Change, Promise<string>>();
   /** The memory used by each change whose JSON text is cached for watches, oldest first. */
@@ -139,7 +139,7 @@ class TextCache {
   async #encode(change: Change, queue: TaskQueue): Promise<string> {
     let isCached = false;
     try {
-      const text = await TextCache.#encodings.run(null, Number.POSITIVE_INFINITY, () =>
+      const text = await TextCache.#encodings.run(change.shards, () =>
         encodeChange(change, this.#withPrevious, queue),
       );
       isCached = text.length <= CACHED_CHARS_MAX;
