@@ -8,7 +8,7 @@ import type { JsonKey } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
 import { isEmptySpan, type KvRecord, NO_LEASE, type Revision, toRevision } from "../../kv/index.ts";
 import type { Consistency, HistoryWindow, ReplicaPort, StateAge } from "../../replica/index.ts";
-import { ApiError } from "../api-error.ts";
+import { ApiError, codeOf } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import type { LeaseUse } from "../lease/rights.ts";
@@ -98,6 +98,9 @@ export interface RangePage {
 /** Memory that a waiting batch operation takes besides its key and value. */
 const OPERATION_BYTES = 256;
 
+/** The errors of a shard that hasn't taken a write, while shard 0 may well revoke a lease. */
+const REJECTED_BY_SHARD: ReadonlySet<string | null> = new Set(["SHARD_UNAVAILABLE", "OVERLOADED"]);
+
 export interface KeysOptions extends ReadOptions {
   readonly writer: IdempotentWriter;
   readonly leases: Leases;
@@ -179,7 +182,7 @@ export class Keys {
     const proposed = await this.#propose(caller, replica, { ...put, lease }).catch(
       async (error: unknown) => {
         // Revoke the lease created for this put only if the error proves that the put failed.
-        if (error instanceof ApiError) await discard();
+        if (error instanceof ApiError || REJECTED_BY_SHARD.has(codeOf(error))) await discard();
         throw error;
       },
     );
@@ -234,7 +237,8 @@ export class Keys {
     if (Buffer.compare(from, start) < 0) throw new Error("a page would begin before its range");
     const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [{ start, end }] }]);
     const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
-    return await this.#reads.memory.pages.run(caller.identity, caller.deadlineMs, async () => {
+    const use = { client: caller.identity, shards: replica.shards };
+    return await this.#reads.memory.pages.runOn(use, caller.deadlineMs, async () => {
       const defer = (): Promise<void> =>
         nextSlice(this.#reads, { client: caller.identity, call: caller.call });
       await defer();
