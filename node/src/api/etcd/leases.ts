@@ -13,7 +13,7 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "@kvcluster/protocol/etcd";
-import { ApiError, type Position } from "../../service/index.ts";
+import { ApiError, type Position, toApiError } from "../../service/index.ts";
 import {
   type Call,
   callerOf,
@@ -120,16 +120,60 @@ function isMissing(error: unknown): boolean {
  * Serves lease renewals. A client renews all its leases on one stream. Renewals that arrive during
  * one batch form the next, so the rate doesn't depend on the latency between the nodes. Responses
  * keep the order of the requests. A forbidden lease counts as missing, because an error would end
- * the stream and the client's other renewals. For the same reason, a lease with keys on a shard
- * that is down gets no response, unless it's the stream's only one. Clients retry.
+ * the stream and the client's other renewals.
  */
 async function keepAlive(
   requests: AsyncIterable<LeaseKeepAliveRequest>,
   send: (response: LeaseKeepAliveResponse) => Promise<void>,
   call: Call,
 ): Promise<void> {
-  let firstId: bigint | undefined;
-  let hasSeveral = false;
+  const late = new LateRenewals();
+  await Promise.race([renewBatches(requests, send, { call, late }), late.failure]);
+}
+
+/**
+ * A stream's renewals that wait for a slow shard, and that later ones overtake. One that fails gets
+ * no response, and its client retries. It ends the stream only if that has no other lease.
+ */
+class LateRenewals {
+  readonly #pending = new Map<bigint, Promise<void>>();
+  readonly #failed = Promise.withResolvers<never>();
+  #firstId: bigint | undefined;
+  #hasSeveral = false;
+
+  get failure(): Promise<never> {
+    return this.#failed.promise;
+  }
+
+  /** Notes a request. @returns false if the response to an earlier one will serve it, too */
+  admit(id: bigint): boolean {
+    this.#firstId ??= id;
+    this.#hasSeveral ||= id !== this.#firstId;
+    return !this.#pending.has(id);
+  }
+
+  add(id: bigint, responding: Promise<void>): void {
+    const ended = responding.catch((error: unknown) => {
+      if (!this.#hasSeveral || toApiError(error, false).code === "INTERNAL")
+        this.#failed.reject(error);
+    });
+    this.#pending.set(
+      id,
+      ended.finally(() => this.#pending.delete(id)),
+    );
+  }
+
+  /** Waits for the renewals if there are more than `countMax`. */
+  async limitTo(countMax: number): Promise<void> {
+    if (this.#pending.size > countMax) await Promise.all(this.#pending.values());
+  }
+}
+
+async function renewBatches(
+  requests: AsyncIterable<LeaseKeepAliveRequest>,
+  send: (response: LeaseKeepAliveResponse) => Promise<void>,
+  { call, late }: { readonly call: Call; readonly late: LateRenewals },
+): Promise<void> {
   let [pending, charged] = [0, 0];
   const hold = (): boolean => {
     pending += 1;
@@ -140,9 +184,8 @@ async function keepAlive(
   };
   for await (const batch of inBatches(requests, RENEWALS_PER_BATCH_MAX, hold)) {
     const caller = callerOf(call);
-    const ids = batch.map(({ ID }) => fromInt64(ID));
-    firstId ??= ids[0];
-    hasSeveral ||= ids.some((id) => id !== firstId);
+    const admitted = batch.filter(({ ID }) => late.admit(ID));
+    const ids = admitted.map(({ ID }) => fromInt64(ID));
     const { remainingMs, revision } = await call.service.leases
       .renewAll(caller, ids)
       .catch(async (error: unknown) => {
@@ -151,15 +194,18 @@ async function keepAlive(
         return { ...(await call.service.gate.newestPositionFor(caller)), remainingMs: [] };
       });
     const header = toHeader({ ...call.service.gate.positionFor(caller), revision });
-    for (const [at, { ID }] of batch.entries()) {
+    for (const [at, { ID }] of admitted.entries()) {
       const result = remainingMs[at] ?? 0;
-      if (typeof result === "number") await send({ header, ID, TTL: toSeconds(result) });
-      else if (!hasSeveral) throw result;
+      const respond = (ms: number): Promise<void> => send({ header, ID, TTL: toSeconds(ms) });
+      if (typeof result === "number") await respond(result);
+      else late.add(ID, result.then(respond));
     }
+    await late.limitTo(RENEWALS_PER_BATCH_MAX);
     pending -= batch.length;
     call.admitted.releaseResponse(Math.max(0, charged - pending) * RENEWAL_BYTES);
     charged = Math.min(charged, pending);
   }
+  await late.limitTo(0);
 }
 
 async function timeToLive(

@@ -3,9 +3,16 @@
  * a lease.
  */
 import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { LimitsConfig } from "../../config/index.ts";
-import { type Command, type CommandResult, type Lease, NO_LEASE } from "../../kv/index.ts";
-import type { LeaseQuery, LeaseRow, ReplicaPort } from "../../replica/index.ts";
+import {
+  type Command,
+  type CommandResult,
+  fromBound,
+  type Lease,
+  NO_LEASE,
+} from "../../kv/index.ts";
+import { type LeaseQuery, type LeaseRow, type ReplicaPort, tolerate } from "../../replica/index.ts";
 import { ApiError, codeOf } from "../api-error.ts";
 import type { Caller, Gate, ShardAccess } from "../gate.ts";
 import type { IdempotentWriter } from "../kv/idempotency.ts";
@@ -36,9 +43,17 @@ export interface LeaseDetails {
 
 /** The result of `Leases.renewAll`. */
 export interface Renewals {
-  readonly remainingMs: readonly (number | Error)[];
+  readonly remainingMs: readonly (number | Promise<number>)[];
   readonly revision: number;
 }
+
+/** The permission checks that wait for a shard. Each resolves with why it denies, or null. */
+type LateChecks = Map<bigint, Promise<string | null>>;
+
+/** How long a batch of renewals waits for other shards, before it goes on without their leases. */
+const CHECK_MS = 250;
+/** As `ReplicaPort.shards`, for a request that may need any shard. */
+const ANY_SHARD = -1;
 
 /** Generated lease IDs have 53 bits, so that JavaScript clients can treat them as numbers. */
 const ID_BITS = 53;
@@ -198,9 +213,9 @@ export class Leases {
   /**
    * Renews many leases with one read barrier and one request to the leader.
    *
-   * @returns the remaining time of each in ms, 0 if it's missing or forbidden, or the error if its
-   * keys can't be checked because their shard is down; and a revision from before the renewals
-   * that includes every write acknowledged before the call
+   * @returns the remaining time of each in ms, 0 if it's missing or forbidden, or a promise of that
+   * if a shard with its keys is slow or down; and a revision from before the renewals that
+   * includes every write acknowledged before the call
    * @throws ApiError FORBIDDEN, DEADLINE_EXCEEDED, or ReplicaError
    */
   renewAll(caller: Caller, ids: readonly bigint[]): Promise<Renewals> {
@@ -211,20 +226,29 @@ export class Leases {
   }
 
   async #renewAll(caller: Caller, ids: readonly bigint[]): Promise<Renewals> {
-    const unchecked = new Map<bigint, Error>();
+    const late: LateChecks = new Map();
     const denied = await this.findDenied(
       caller,
       ids.map((lease) => ({ lease })),
-      unchecked,
+      late,
     );
     const replica = this.#gate.authorizeLeases(caller);
     const { revision } = await replica.summary();
-    const renew = async (lease: bigint): Promise<number | Error> => {
-      if (denied.has(lease)) return 0;
-      const query = { lease, renews: true };
-      return unchecked.get(lease) ?? (await replica.timeToLive(query, caller.deadlineMs));
-    };
-    return { remainingMs: await Promise.all(ids.map(renew)), revision };
+    const renew = (lease: bigint) => replica.timeToLive({ lease, renews: true }, caller.deadlineMs);
+    const renewed = await Promise.all(
+      ids.map((lease) => (denied.has(lease) || late.has(lease) ? 0 : renew(lease))),
+    );
+    const remainingMs = ids.map((lease, at) => {
+      const renewal = late.get(lease)?.then((denial) => {
+        if (denial === null) return renew(lease);
+        this.#gate.denyLease(caller, lease, denial);
+        return 0;
+      });
+      // The caller may not get to it before it fails.
+      renewal?.catch(() => undefined);
+      return renewal ?? renewed[at] ?? 0;
+    });
+    return { remainingMs, revision };
   }
 
   /**
@@ -255,8 +279,9 @@ export class Leases {
     try {
       for (const prefix of this.#prefixes(caller, "read").prefixes) {
         const wanted = PrefixSet.of([prefix]);
+        const source = this.#keysOf(replica, (host) => !wanted.overlaps(PrefixSet.of([host])));
         for (let from = prefix; ; ) {
-          const read = await replica.leasedKeys(id, from, KEYS_PER_PAGE);
+          const read = await source.leasedKeys(id, from, KEYS_PER_PAGE);
           const page = read.filter((key) => wanted.has(key));
           const bytes = page.reduce((sum, key) => sum + key.length + KEY_OVERHEAD_BYTES, 0);
           this.#memory.responses.reserve(caller.identity, bytes, heldBytes);
@@ -310,13 +335,13 @@ export class Leases {
       return await replica.listLeases(from, max);
     }
     const visible: LeaseRow[] = [];
-    const source = this.#keysToCheck(replica, readable);
+    const use = { client: ownerOf(caller), shards: replica.shards && ANY_SHARD };
     for (let next = from; performance.now() < endsAtMs && !caller.call?.isClosed; ) {
-      const last = await this.#memory.pages.run(ownerOf(caller), caller.deadlineMs, async () => {
+      const last = await this.#memory.pages.runOn(use, caller.deadlineMs, async () => {
         await this.#nextSlice(ownerOf(caller));
         const page = await replica.listLeases(next, max);
-        const keys = await Promise.all(page.map(({ id }) => locateKeys(source, id, readable)));
-        visible.push(...page.filter((_, at) => keys[at] !== "outside"));
+        const shown = await Promise.all(page.map((one) => this.#isListed(replica, one, readable)));
+        visible.push(...page.filter((_, at) => shown[at]));
         return page[max - 1];
       });
       if (last === undefined || visible.length >= max) return visible.slice(0, max);
@@ -325,15 +350,28 @@ export class Leases {
     throw new ApiError("DEADLINE_EXCEEDED", "timed out while skipping other clients' leases");
   }
 
+  /** Whether all keys of a lease are readable. If a shard is down, a lease keeps its keys there. */
+  async #isListed(replica: ReplicaPort, lease: LeaseRow, readable: PrefixSet): Promise<boolean> {
+    const source = this.#keysOf(replica, (host) => readable.has(host));
+    try {
+      return (await locateKeys(source, lease.id, readable)) !== "outside";
+    } catch (error) {
+      const hosts = (lease.hosts ?? []).map(({ prefix }) => PrefixSet.of([fromBound(prefix)]));
+      const isForeign = hosts.some((host) => !readable.overlaps(host));
+      if (isForeign && codeOf(error) === "SHARD_UNAVAILABLE") return false;
+      throw error;
+    }
+  }
+
   /**
    * Returns the leases that the caller can't use, with their errors: LEASE_NOT_FOUND or FORBIDDEN.
-   * @param unchecked collects leases that can't be checked as a shard is down. If omitted, throws.
+   * @param late collects the checks that a slow or dead shard holds up. If omitted, it waits.
    * @throws ReplicaError
    */
   async findDenied(
     caller: Caller,
     uses: readonly LeaseUse[],
-    unchecked?: Map<bigint, Error>,
+    late?: LateChecks,
   ): Promise<ReadonlyMap<bigint, ApiError>> {
     const denied = new Map<bigint, ApiError>();
     if (uses.length === 0) return denied;
@@ -343,6 +381,7 @@ export class Leases {
     const writable = this.#prefixes(caller, "write");
     const byLease = Map.groupBy(uses, ({ lease }) => lease);
     const leases = await replica.getLeases([...byLease.keys()]);
+    let patience: Promise<false> | undefined;
     const checks = Array.from(byLease, async ([id, own], at) => {
       const lease = leases[at];
       if (lease === undefined) {
@@ -350,23 +389,26 @@ export class Leases {
         return;
       }
       const attached = own.flatMap(({ key }) => (key === undefined ? [] : [key]));
-      const keys = this.#keysToCheck(replica, writable);
-      const denial = await findDenial(keys, lease, { writable, attached }).catch((error) => {
-        if (unchecked === undefined || codeOf(error) !== "SHARD_UNAVAILABLE") throw error;
-        unchecked.set(id, error);
-        return null;
-      });
+      const keys = this.#keysOf(replica, (host) => writable.has(host));
+      const check = findDenial(keys, lease, { writable, attached });
+      if (late !== undefined && !writable.hasAllKeys && lease.hosts?.length) {
+        patience ??= sleep(CHECK_MS, false, { ref: false });
+        if (!(await Promise.race([check.then(() => true, tolerate), patience]))) {
+          late.set(id, check);
+          return;
+        }
+      }
+      const denial = await check;
       if (denial !== null) denied.set(id, this.#gate.denyLease(caller, id, denial));
     });
     await Promise.all(checks);
     return denied;
   }
 
-  /** Returns a reader of leases' keys that skips the shards whose keys are all under `allowed`. */
-  #keysToCheck(replica: ReplicaPort, allowed: PrefixSet): LeasedKeys {
+  /** Returns a reader of leases' keys that skips shards by the common prefix of their keys. */
+  #keysOf(replica: ReplicaPort, skips: (prefix: Uint8Array) => boolean): LeasedKeys {
     const leases = this.#shards?.current()?.leases;
     if (leases === undefined) return replica;
-    const skips = (prefix: Uint8Array): boolean => allowed.has(prefix);
     return { leasedKeys: (id, from, max) => leases.keys({ id, skips }, from, max) };
   }
 
