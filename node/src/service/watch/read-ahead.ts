@@ -40,15 +40,21 @@ export class ValueReadAhead {
   /**
    * Fetches the first values of a page, so that sending it doesn't wait for a shard. If one is down,
    * it tries again until that is back, or the watch is closed.
+   * @returns how many changes are ready: whole revisions, and at least the first one
    */
   async preload(
     page: readonly Change[],
     withPrevious: boolean,
     isClosed: () => boolean,
-  ): Promise<void> {
+  ): Promise<number> {
+    this.expect(page);
     let bytes = 0;
     for (const change of page) {
       const { type, revision, created } = change;
+      if (bytes > CACHE_BYTES_MAX / 4) {
+        const whole = page.findIndex((one) => one.revision === revision);
+        return whole > 0 ? whole : page.findLastIndex((one) => one.revision === revision) + 1;
+      }
       const wanted = type === "put" ? [revision] : [];
       if (withPrevious && !created) wanted.push(toRevision(revision - 1));
       for (const at of wanted) {
@@ -56,9 +62,10 @@ export class ValueReadAhead {
         for (; result === null && !isClosed(); result = await this.read(change, at).catch(tolerate))
           await sleep(RETRY_MS, undefined, { ref: false });
         bytes += RESULT_BYTES + (result?.type === "found" ? result.record.value.length : 0);
-        if (result === null || bytes > CACHE_BYTES_MAX / 4) return;
+        if (result === null) return page.length;
       }
     }
+    return page.length;
   }
 
   /** Reads a change's key at a revision. See `ChangePorts.read`. */
