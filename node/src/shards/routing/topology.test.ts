@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { firstShardState, NO_MAP, type ShardState } from "../../kv/index.ts";
-import { removalFloor } from "./topology.ts";
+import { firstShardState, NO_MAP, type ShardState, type Tenure } from "../../kv/index.ts";
+import type { Host } from "../host.ts";
+import type { ShardsOptions } from "../ports.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { removalFloor, Topology } from "./topology.ts";
 
 /** Returns a shard state with this map version. @param clusters one letter for each shard */
 function stateWith(version: number, clusters: string, floor: number): ShardState {
@@ -22,4 +25,20 @@ test("a router detects a replica that missed a shard's removal, even if a new sh
 
 test("a replica that missed only the addition of a shard can still serve past revisions", () => {
   assert.equal(removalFloor([stateWith(1, "ab", 0), stateWith(2, "abc", 80)]), 0);
+});
+
+test("after a handover, new watches don't need a source that died before it released the range", () => {
+  const range = { start: "m", end: "n", restsUntilMs: 0 };
+  const owning = (number: number, tenure: Tenure) => {
+    const state = { ...firstShardState(number, NO_MAP), owned: [tenure] };
+    return { number, isDown: number === 1, position: { index: 1, state } } as unknown as ShardClient;
+  };
+  const topology = new Topology({ shard: 0 } as ShardsOptions, {} as Host);
+  topology.shards = [
+    owning(0, { ...range, since: 50, source: 1 }),
+    owning(1, { ...range, end: "z", since: 5, source: 0 }),
+  ];
+  assert.equal(topology.holders(range, 60), 0b01);
+  assert.equal(topology.holders(range, 40), 0b11);
+  assert.equal(topology.holders({ start: "m", end: "o" }, 60), 0b11);
 });
