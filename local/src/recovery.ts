@@ -153,7 +153,7 @@ async function recoverShards(parts: RecoveryParts, survivors: readonly LocalNode
   checkAbandoned(parts, salvaged);
   reportSources(parts, Object.values(salvaged.members ?? [salvaged]));
   for (const range of salvaged.incompleteRanges ?? [])
-    print(`No survivor has all keys from ${range}. Compare them with a backup.`);
+    print(`Keys from ${range} are lost or may be outdated. Compare them with a backup.`);
   const outputs = await buildShards(parts, file, salvaged.shards ?? 1);
   rmSync(file);
   commit(parts, outputs, "Recovered");

@@ -90,8 +90,11 @@ export class ShardLinks implements ShardNetwork {
         connectMsMax: limits.connectMsMax,
       },
       (outcome) => {
-        if (outcome.type === "proved") this.#open(outcome, clusterId, accept);
-        resolve(outcome.type === "proved" ? null : outcome.detail || outcome.reason);
+        if (outcome.type === "proved") {
+          this.#open(outcome, clusterId, accept);
+          resolve(null);
+        } else if (outcome.reason === "deadline") resolve("the connection timed out");
+        else resolve(outcome.detail || outcome.reason);
       },
     );
     return await promise;
