@@ -3,8 +3,11 @@ import {
   type CommandResult,
   type CopiedBatch,
   clip,
+  hull,
   isParticipant,
   keysRead,
+  ledgerOf,
+  merged,
   overlaps,
   prefixInterval,
   type Revision,
@@ -20,6 +23,7 @@ import {
   type GetResult,
   ReplicaError,
   type ReplicaPort,
+  type ReplicaService,
   type ScanRequest,
   type ScanResult,
   type ShardPosition,
@@ -28,7 +32,8 @@ import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
 import { WritePacer } from "./moves/pacer.ts";
 import { readBatch } from "./moves/read-batch.ts";
-import { reserve } from "./ordering/sequencer.ts";
+import { LockQueue } from "./ordering/lock-queue.ts";
+import { DECISIONS_MAX, reserve } from "./ordering/sequencer.ts";
 import { type Proposal, Stamper, takesRevision } from "./ordering/stamper.ts";
 import type { QuotaUsage, ShardsOptions } from "./ports.ts";
 import {
@@ -38,6 +43,7 @@ import {
   type Report,
   type RequestOf,
   type ResponseOf,
+  type Standing,
 } from "./rpc/calls.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
@@ -46,12 +52,15 @@ import { Signal } from "./tasks.ts";
 /** Maximum range scans that this member runs at once for routed requests, to bound memory. */
 const SCANS_MAX = 4;
 const GET_AT_BYTES_MAX = 256 * 1024;
+/** Maximum ranges that a shard lists for its prepared parts. The shard map may have to store them. */
+const WRITTEN_MAX = 16;
 
 export class Host implements LocalShard {
   readonly stamper: Stamper;
   readonly handlers: Handlers;
   readonly snapshots: OpenSnapshots;
   readonly #options: ShardsOptions;
+  readonly #locks: LockQueue;
   readonly #pacer: WritePacer;
   readonly #applied = new Signal();
   readonly #scanEnded = new Signal();
@@ -61,6 +70,7 @@ export class Host implements LocalShard {
   constructor(options: ShardsOptions, home: () => ShardClient) {
     this.#options = options;
     this.stamper = new Stamper(options, home, () => this.#applied.notify());
+    this.#locks = new LockQueue(options, this.stamper);
     this.#pacer = new WritePacer(options.runtime);
     const port = (): ReplicaPort => options.port(null);
     const load = new LoadMeter(options.runtime);
@@ -113,6 +123,9 @@ export class Host implements LocalShard {
       closeSnapshot: async (pause) => this.snapshots.close(pause),
       backup: options.backup ?? rejectAdmin,
       logins: async (cursor) => options.logins?.(cursor) ?? (await rejectAdmin()),
+      standing: async () => standingOf(options.driver()),
+      decisions: async ({ shard, after }) =>
+        options.driver().reader.decisions(shard, after, DECISIONS_MAX),
       adminRead: options.admin ?? rejectAdmin,
       adminChange: options.admin ?? rejectAdmin,
     };
@@ -121,12 +134,13 @@ export class Host implements LocalShard {
   /** Wakes the waiting calls. Call it after each applied batch. */
   onApplied(): void {
     this.#applied.notify();
-    this.stamper.onApplied();
+    this.#locks.onApplied();
   }
 
   tick(): void {
     this.#applied.notify();
     this.stamper.tick();
+    this.#locks.tick();
     this.#pacer.tick();
     this.snapshots.tick();
   }
@@ -209,7 +223,7 @@ export class Host implements LocalShard {
   #propose(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
     const { command, writer } = proposal;
     const isOrdered = this.#isParticipant() && takesRevision(command);
-    if (isOrdered) return this.stamper.propose(proposal, deadlineMs);
+    if (isOrdered) return this.#locks.propose(proposal, deadlineMs);
     return this.#options.port(writer).propose(command, deadlineMs);
   }
 
@@ -228,7 +242,7 @@ export class Host implements LocalShard {
       throw new Error(`a ${command.type} can't be prepared`);
     const deadline = new Deadline(this.#options.runtime, deadlineMs);
     await this.#pacer.admit(command, deadline);
-    const result = await this.stamper.propose(request, deadline.leftMs, waits).catch((error) => {
+    const result = await this.#locks.propose(request, deadline.leftMs, waits).catch((error) => {
       // A prepared part has no effect by itself, so this call can be repeated.
       if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
       throw new ReplicaError("NO_LEADER", "it's unknown whether the part was prepared");
@@ -309,6 +323,17 @@ export class Host implements LocalShard {
     }
     return results;
   }
+}
+
+function standingOf(driver: ReplicaService): Standing {
+  const { settings } = driver.position().state;
+  const { parts } = ledgerOf(settings);
+  const written = merged(parts.flatMap(({ id }) => driver.reader.preparedPart(id)?.written ?? []));
+  return {
+    isDemoted: settings.demotedAt !== undefined,
+    parts,
+    written: written.length > WRITTEN_MAX ? [written.reduce(hull)] : written,
+  };
 }
 
 function rejectAdmin(): Promise<never> {

@@ -34,7 +34,7 @@ import { freezeMsOf } from "../moves/mover.ts";
 import type { ShardsOptions } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { type Branch, chooseBranch, type SpanningCommand, split } from "./branch.ts";
-import type { ShardedLeases } from "./leases.ts";
+import type { LeasedKey, ShardedLeases } from "./leases.ts";
 import type { Reads } from "./reads.ts";
 import type { Piece, Topology } from "./topology.ts";
 
@@ -43,6 +43,8 @@ const HOLD_DOUBLINGS_MAX = 5;
 const BACKOFF_MS_MAX = 50;
 /** A part's failures that other writes cause. A missing key still existed at the snapshot. */
 const CONFLICTS: readonly CommandFailure[] = ["CONFLICT", "LOCKED", "KEY_NOT_FOUND"];
+/** The failures that aren't stored under an idempotency key, so that a retry can succeed. */
+const TRANSIENT: readonly CommandFailure[] = ["DEMOTED", "LOCKED"];
 
 export interface Router {
   readonly options: ShardsOptions;
@@ -70,8 +72,14 @@ export class SpanningWrite {
   readonly #router: Router;
   readonly #request: SpanningRequest;
   #conflicts = 0;
-  #hasMissedLease = false;
+  /** The lowest shard on which an attempt has found a lock. */
+  #blockedAt = Number.POSITIVE_INFINITY;
+  /** The leases of the last branch that failed because one of them was missing. */
+  #missedLeases = "";
   #holdMs: number;
+  /** The shards that may hold a part of the current attempt, and when the first one voted. */
+  #asked = new Set<ShardClient>();
+  #votedAtMs: number | null = null;
 
   constructor(router: Router, request: SpanningRequest) {
     this.#router = router;
@@ -102,7 +110,7 @@ export class SpanningWrite {
     if (outcome?.result.type !== "failed") return outcome;
     const { code } = outcome.result;
     if (code === "WRONG_SHARD") return null;
-    const isFinal = mark !== undefined && code !== "DEMOTED" && !isRetriedByProposer(code);
+    const isFinal = mark !== undefined && !TRANSIENT.includes(code) && !isRetriedByProposer(code);
     if (isFinal) return await decide({ type: "reject", code });
     // A shard that rejects its part reports its own revision, which may be far behind.
     return this.#failure(code, Math.max(revision, outcome.result.revision));
@@ -114,7 +122,7 @@ export class SpanningWrite {
     const { topology, reads } = this.#router;
     if (command.type !== "transaction") return topology.revision;
     const spans = allComparisons(command).map(({ range }) => range);
-    let isPlain = spans.length === 0;
+    let isPlain = spans.length === 0 && command.failure.length === 0;
     for (const one of allOperations(command)) {
       const needsKey = one.type === "put" && (one.mustExist || one.keepsValue);
       if (needsKey) spans.push({ start: one.key, end: null });
@@ -129,8 +137,7 @@ export class SpanningWrite {
   }
 
   #failure(code: CommandFailure, revision: number): Outcome {
-    const result = { type: "failed", code, revision: toRevision(revision) } as const;
-    return { result: { ...result, current: toRevision(0) }, shard: this.#router.topology.home };
+    return { result: failed(code, revision), shard: this.#router.topology.home };
   }
 
   /** Returns each shard's part, in the order of the shards, or null if a key has no owner now. */
@@ -161,26 +168,36 @@ export class SpanningWrite {
     const others = [...parts].filter(([{ number }]) => number > 0);
     for (const [shard] of others) if (shard.isDown) throw shard.unavailable();
     const id = Math.floor(runtime.random() * 2 ** 52);
-    const startedMs = runtime.monotonicMs();
+    const waitsFrom = others.length === 1 ? 0 : this.#blockedAt;
+    [this.#asked, this.#votedAtMs] = [new Set(), null];
     let mayHaveCommitted = false;
     try {
-      const prepared = await this.#prepareAll(others, { id, snapshot });
+      const prepared = await this.#prepareAll(others, { id, snapshot }, waitsFrom);
       // Report a stored result first, since an earlier attempt's changes can make the others fail.
       const ended = prepared.filter((one) => "result" in one);
       let outcome = ended.find(({ result }) => result.type === "repeated") ?? ended[0];
       if (outcome === undefined) {
         const votes = prepared.flatMap((one) => ("vote" in one ? one.vote : []));
         const step = toCommit(branch, { id, snapshot, parts: [own, others], votes });
-        outcome = { result: await this.#decide(step), shard: topology.home };
+        const result =
+          step === null ? failed("RANGE_TOO_LARGE", snapshot) : await this.#decide(step);
+        outcome = { result, shard: topology.home };
         mayHaveCommitted = outcome.result.type !== "failed" && outcome.result.type !== "repeated";
       }
-      return await this.#afterAttempt(outcome, runtime.monotonicMs() - startedMs);
+      const { result } = outcome;
+      if (result.type !== "failed") return outcome;
+      if (result.code === "LOCKED") {
+        // A part that has waited for its locks in vain has used up most of the deadline.
+        if (outcome.shard.number >= waitsFrom) return outcome;
+        this.#blockedAt = outcome.shard.number;
+      }
+      return this.#startsOver(result.code, branch) ? null : outcome;
     } catch (error) {
       mayHaveCommitted = codeOf(error) === "OUTCOME_UNKNOWN";
       throw error;
     } finally {
       if (!mayHaveCommitted)
-        for (const [shard] of others) shard.step({ type: "abort", id }).catch(tolerate);
+        for (const shard of this.#asked) shard.step({ type: "abort", id }).catch(tolerate);
     }
   }
 
@@ -190,22 +207,28 @@ export class SpanningWrite {
     return this.#router.topology.home.call("propose", { command, writer }, deadline);
   }
 
-  /** Turns a conflict with another write into a new attempt. */
-  async #afterAttempt(outcome: NonNullable<Outcome>, tookMs: number): Promise<Outcome> {
-    const { result } = outcome;
-    if (result.type !== "failed") return outcome;
+  /** Reports whether another write may have caused a failure, and gets ready for a new attempt. */
+  #startsOver(code: CommandFailure, { writes }: Branch): boolean {
     // If a lease has ended since the snapshot, the comparisons may now choose the other branch.
-    if (result.code === "LEASE_NOT_FOUND" && !this.#hasMissedLease) {
-      this.#hasMissedLease = true;
-      return null;
+    if (code === "LEASE_NOT_FOUND") {
+      const before = this.#missedLeases;
+      this.#missedLeases = leasedPutsOf(writes)
+        .map(({ lease }) => lease)
+        .join();
+      return this.#missedLeases !== before;
     }
-    if (!CONFLICTS.includes(result.code)) return outcome;
+    if (!CONFLICTS.includes(code)) return false;
+    const { options } = this.#router;
+    const nowMs = options.runtime.monotonicMs();
+    const heldMs = nowMs - (this.#votedAtMs ?? nowMs);
+    // A part's time begins a little before its vote arrives.
+    const isSlow = 2 * heldMs > this.#holdMs;
     // A quota's conflict needs a new proposal, which only the caller can build.
-    if (result.code === "CONFLICT" && "growthMax" in this.#request.command) return outcome;
+    if (code === "CONFLICT" && "growthMax" in this.#request.command && !isSlow) return false;
     this.#conflicts += 1;
-    const holdMsMax = freezeMsOf(this.#router.options) * 2 ** HOLD_DOUBLINGS_MAX;
-    if (tookMs > this.#holdMs) this.#holdMs = Math.min(holdMsMax, Math.ceil(2 * tookMs));
-    return null;
+    const holdMsMax = freezeMsOf(options) * 2 ** HOLD_DOUBLINGS_MAX;
+    if (isSlow) this.#holdMs = Math.min(holdMsMax, Math.ceil(4 * heldMs));
+    return true;
   }
 
   /** Waits before the next attempt. @throws ReplicaError DEADLINE_EXCEEDED */
@@ -220,38 +243,47 @@ export class SpanningWrite {
   }
 
   /**
-   * Prepares the parts. The first attempt asks all shards at once, and doesn't wait for locks. Later
-   * ones wait, shard by shard in the same order as every other coordinator, so none can deadlock.
+   * Prepares the parts. Those on the shards from `waitsFrom` on go first, one by one, and wait for
+   * locks. The others then go at once, and don't wait. So a coordinator only waits on a higher shard
+   * than those on which it has locks, and none can deadlock.
    */
   async #prepareAll(
     parts: readonly (readonly [ShardClient, Part])[],
     attempt: { readonly id: number; readonly snapshot: number },
+    waitsFrom: number,
   ): Promise<readonly Prepared[]> {
     const { writer, deadline } = this.#request;
-    const waits = this.#conflicts > 0 || parts.length === 1;
+    const asked = this.#asked;
     const prepare = async ([shard, part]: readonly [ShardClient, Part]): Promise<Prepared> => {
-      const puts = part.writes.flatMap(({ write }) =>
-        write.type === "put" && typeof write.lease === "bigint"
-          ? { key: write.key, lease: write.lease }
-          : [],
-      );
+      const puts = leasedPutsOf(part.writes.map(({ write }) => write));
       // A part has no stamp, so the shard must apply the decision to host its leases first.
       if (puts.length > 0)
         await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
       const step = { type: "prepare", ...attempt, holdMs: this.#holdMs, part } as const;
       const command = { type: "shard", step } as const;
+      const waits = shard.number >= waitsFrom;
+      asked.add(shard);
       const { result, vote } = await shard.call("prepare", { command, writer, waits }, deadline);
-      return vote === null ? { shard, result } : { shard, vote };
+      if (vote === null) {
+        asked.delete(shard);
+        return { shard, result };
+      }
+      this.#votedAtMs ??= this.#router.options.runtime.monotonicMs();
+      return { shard, vote };
     };
-    if (!waits) return await Promise.all(parts.map(prepare));
     const prepared: Prepared[] = [];
-    for (const one of parts) {
+    for (const one of parts.filter(([{ number }]) => number >= waitsFrom)) {
       const outcome = await prepare(one);
       prepared.push(outcome);
-      if ("result" in outcome) break;
+      if ("result" in outcome) return prepared;
     }
-    return prepared;
+    const others = parts.filter(([{ number }]) => number < waitsFrom);
+    return prepared.concat(await Promise.all(others.map(prepare)));
   }
+}
+
+function failed(code: CommandFailure, revision: number): CommandResult {
+  return { type: "failed", code, revision: toRevision(revision), current: toRevision(0) };
 }
 
 interface Tally {
@@ -261,12 +293,28 @@ interface Tally {
   readonly votes: readonly Vote[];
 }
 
-/** Builds the command that commits a write, from the votes of all other shards. */
-function toCommit({ result }: Branch, { id, snapshot, parts, votes }: Tally): ShardStep {
+function leasedPutsOf(writes: Branch["writes"]): readonly LeasedKey[] {
+  return writes.flatMap((write) =>
+    write.type === "put" && typeof write.lease === "bigint"
+      ? { key: write.key, lease: write.lease }
+      : [],
+  );
+}
+
+/**
+ * Builds the command that commits a write, from the votes of all other shards. Shard 0's part gets
+ * what they have left of the write's limits. @returns null if they have exceeded its range limits
+ */
+function toCommit(branch: Branch, { id, snapshot, parts, votes }: Tally): ShardStep | null {
+  const { result } = branch;
   const [own, others] = parts;
   const sum = (count: (vote: Vote) => number): number =>
     votes.reduce((total, vote) => total + count(vote), 0);
   const puts = others.flatMap(([, { writes }]) => writes).filter((one) => one.write.type === "put");
+  const deletes = sum(({ changes }) => changes) - puts.length;
+  const keysMax = Math.min(own.keysMax, branch.keysMax - branch.comparedKeys - deletes);
+  const bytesMax = own.bytesMax - sum(({ rangeBytes }) => rangeBytes);
+  if (keysMax < 0 || bytesMax < 0) return null;
   const growthMax = own.growthMax?.map(
     ({ prefix, keys, bytes }, at): Growth => ({
       prefix,
@@ -280,7 +328,7 @@ function toCommit({ result }: Branch, { id, snapshot, parts, votes }: Tally): Sh
     snapshot,
     shards: others.map(([{ number }]) => number),
     leases: votes.flatMap(({ leases }) => leases),
-    part: growthMax === undefined ? own : { ...own, growthMax },
-    result: withDeletes(result, result.revision, sum(({ changes }) => changes) - puts.length),
+    part: { ...own, keysMax, bytesMax, ...(growthMax && { growthMax }) },
+    result: withDeletes(result, result.revision, deletes),
   };
 }
