@@ -283,8 +283,9 @@ export function recordExpiry(audit: Audit | null, member: string, expired: Expir
   audit?.record(actor, { action: "expireLease", about, outcome: "OK" });
 }
 
-type Args<M extends keyof ReplicaPort> = Parameters<ReplicaPort[M]>;
-type Result<M extends keyof ReplicaPort> = ReturnType<ReplicaPort[M]>;
+type Method = Exclude<keyof ReplicaPort, "shards">;
+type Args<M extends Method> = Parameters<ReplicaPort[M]>;
+type Result<M extends Method> = ReturnType<ReplicaPort[M]>;
 
 /** Records a write's outcome once it's known, without keeping its command or port in memory. */
 function recordLater(
