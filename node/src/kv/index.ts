@@ -9,6 +9,7 @@ export {
   isRetriedByProposer,
   keysRead,
   leasedPuts,
+  locksOfWrite,
   readsRange,
   readsValue,
 } from "./apply/apply.ts";

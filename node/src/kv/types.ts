@@ -787,9 +787,9 @@ export interface PreparedPart extends Vote {
   readonly id: number;
   readonly writes: readonly OrderedWrite<PutOperation>[];
   readonly mark?: IdempotencyMark;
-  /** The keys that no other part may use, and those that no one may write. Sorted and disjoint. */
+  /** The keys that no other part may read, and those that no one may write. Sorted and disjoint. */
   readonly written: readonly Interval[];
-  readonly locked: readonly Interval[];
+  readonly read: readonly Interval[];
 }
 
 /** A change that shard 0 has decided for a shard, which applies it at the decision's revision. */

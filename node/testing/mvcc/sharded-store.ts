@@ -30,6 +30,13 @@ export function partOf(keys: readonly string[], fields: Partial<Part> = {}): Par
   return { keysMax: 1000, bytesMax: 2 ** 20, guards: [], writes, ...fields };
 }
 
+/** Returns a part that creates a key only if it's missing, and so locks it against all writes. */
+export function creating(key: string): Part {
+  const range = { start: bytes(key), end: null };
+  const comparison = { range, target: "version", operator: "=", operand: 0 } as const;
+  return partOf([key], { guards: [{ comparison, holds: true }] });
+}
+
 export class ShardedStore {
   readonly shards: readonly ShardMachine[];
   readonly home: ShardMachine;

@@ -154,7 +154,7 @@ const orderBugs: readonly Mutant[] = [
   {
     bug: "a write ignores the locks of a prepared part",
     seenIn: ORDER,
-    edits: [edit(APPLY, "isLocked(view, intervals)", "false")],
+    edits: [edit(APPLY, "isLocked(view, locks)", "false")],
     caughtBy: violates("atomic", "serial"),
   },
   {
@@ -166,7 +166,7 @@ const orderBugs: readonly Mutant[] = [
   {
     bug: "a range is handed over while a prepared part has a lock in it",
     seenIn: ORDER,
-    edits: [edit(STEPS, "isLocked(view, [move]) ? null : revision", "revision")],
+    edits: [edit(STEPS, "hasLockIn(view, move) ? null : revision", "revision")],
     caughtBy: violates("nothingLost", "closed", "forward"),
   },
 ];

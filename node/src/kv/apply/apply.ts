@@ -9,7 +9,7 @@
 import { applyArchiveStep, changesData } from "../archive.ts";
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
 import { acceptsWrites, isParticipant, isSharded } from "../shard/fence.ts";
-import { keyInterval, LAST, toBound, toInterval } from "../shard/intervals.ts";
+import { keyInterval, LAST, merged, toBound, toInterval } from "../shard/intervals.ts";
 import { isDecision, needsStamp } from "../shard/ledger.ts";
 import type { Interval } from "../shard/types.ts";
 import { allComparisons, allOperations, allPuts } from "../transaction-tree.ts";
@@ -26,7 +26,7 @@ import type {
 import { toRevision } from "../types.ts";
 import { applyImport, changesIn, isBlockedByImport } from "./import.ts";
 import { applyCheckpoint, applyGrant, applyLeaseEnd } from "./lease.ts";
-import { isLocked } from "./prepared.ts";
+import { isLocked, type Locks } from "./prepared.ts";
 import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
 import { applyShardStep } from "./shard.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
@@ -69,10 +69,10 @@ function applyPlain(view: StateView, sink: EffectSink, command: PlainCommand): C
     return failed(view, "DEMOTED");
   if (sharding !== undefined && isSharded(sharding)) {
     if (command.type === "import") return failed(view, "IMPORT_CONFLICT");
-    const intervals = intervalsOf(command);
-    const isFenced = intervals.some((one) => !acceptsWrites(sharding, one));
+    const locks = locksOfWrite(command);
+    const isFenced = locks.written.some((one) => !acceptsWrites(sharding, one));
     if (isFenced) return failed(view, "WRONG_SHARD");
-    if (isLocked(view, intervals)) return failed(view, "LOCKED");
+    if (isLocked(view, locks)) return failed(view, "LOCKED");
   }
   return dispatch(view, sink, command);
 }
@@ -194,6 +194,12 @@ export function intervalsOf(command: Command): readonly Interval[] {
     default:
       return [];
   }
+}
+
+/** Returns the locks that a write on one shard needs. It reads its keys only while it's applied. */
+export function locksOfWrite(command: Command): Locks {
+  const mark = command.type === "idempotent" && { mark: command.mark };
+  return { written: merged(intervalsOf(command)), read: [], ...mark };
 }
 
 /** Returns the keys that a command may attach to leases. */

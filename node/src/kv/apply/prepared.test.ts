@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
-import { outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
+import { creating, outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
 import {
   assertSame,
   bytes,
@@ -31,7 +31,7 @@ function deleting(start: string, end: string): Part {
   return partOf([], { writes: [{ sub: 0, write: { type: "delete", range } }] });
 }
 
-test("a prepared part changes no key, and blocks only writes to the keys that it writes or guards", () => {
+test("a prepared part changes no key, and blocks only writes to the keys that it guards or deletes", () => {
   const store = new ShardedStore("m");
   const shard = store.shard(1);
   const { revision } = shard;
@@ -39,20 +39,46 @@ test("a prepared part changes no key, and blocks only writes to the keys that it
   store.prepare(1, 8, deleting("p", "q"));
   assert.deepEqual([shard.revision, shard.machine.summary.keys], [revision, 0]);
   const all: Command = { type: "deleteRange", start: bytes("n"), end: bytes("z"), ...LIMITS };
-  for (const command of [remove("m"), put("n", "v"), put("p/new", "v"), all])
+  for (const command of [remove("n"), put("n", "v"), put("p/new", "v"), all])
     assert.equal(outcomeOf(store.write(1, command)), "LOCKED");
-  for (const key of ["m\0", "o", "q"]) assert.equal(outcomeOf(store.write(1, put(key, ""))), "put");
+  for (const key of ["m", "o", "q"]) assert.equal(outcomeOf(store.write(1, put(key, ""))), "put");
 });
 
-test("two parts may guard the same key, but neither may use a key that the other writes", () => {
+test("two parts may guard or put the same key, but neither may guard a key that the other writes", () => {
   const store = new ShardedStore("m");
   store.prepare(1, 1, partOf(["m"], { guards: [absent("n")] }));
-  const others = [partOf(["m"]), partOf(["n"]), partOf([], { guards: [absent("m")] })];
+  const others = [deleting("m", "m\0"), partOf(["n"]), partOf([], { guards: [absent("m")] })];
   for (const part of others) assert.equal(outcomeOf(store.prepare(1, 2, part)), "LOCKED");
   assert.equal(
-    outcomeOf(store.prepare(1, 2, partOf(["o"], { guards: [absent("n")] }))),
+    outcomeOf(store.prepare(1, 2, partOf(["m"], { guards: [absent("n")] }))),
     "settings",
   );
+});
+
+test("puts that are prepared for one key are applied in the order of their commits", () => {
+  const store = new ShardedStore("m");
+  for (const id of [1, 2]) store.prepare(1, id, partOf(["m"]));
+  const created = store.commit(2).revision;
+  store.write(1, put("m", "v"));
+  const { revision } = store.commit(1);
+  store.deliver(1);
+  const [record] = store.shard(1).reader.getMany([bytes("m")]);
+  const expected = { createRevision: created, modRevision: revision, version: 3 };
+  assert.partialDeepStrictEqual(record, expected);
+});
+
+test("a put that keeps its key's value or lease, or counts against a quota, locks the key", () => {
+  const write = { type: "put", key: bytes("m"), value: bytes(""), returnsPrevious: false } as const;
+  const needs = [{ mustExist: true }, { keepsValue: true }, { lease: "kept" }] as const;
+  const parts = needs.map((one) =>
+    partOf([], { writes: [{ sub: 0, write: { ...write, ...one } }] }),
+  );
+  for (const part of [...parts, partOf(["m"], { growthMax: [] })]) {
+    const store = new ShardedStore("m");
+    store.write(1, put("m", "v"));
+    store.prepare(1, 7, part);
+    assert.equal(outcomeOf(store.write(1, remove("m"))), "LOCKED");
+  }
 });
 
 test("a part that fails a check locks nothing", () => {
@@ -76,7 +102,7 @@ test("an abort releases one part, and an expiry those below the watermark", () =
   const shard = store.shard(1);
   const keys = ["m", "n", "o"];
   for (const [id, key] of keys.entries()) {
-    const step = { type: "prepare", id, snapshot: id, holdMs: 1, part: partOf([key]) } as const;
+    const step = { type: "prepare", id, snapshot: id, holdMs: 1, part: creating(key) } as const;
     assert.deepEqual([shard.step(step), shard.step(step)].map(outcomeOf), ["settings", "settings"]);
   }
   const outcomes = () => keys.map((key) => outcomeOf(store.write(1, put(key, "v"))));
@@ -107,6 +133,12 @@ test("a committed part stores the whole write's result for its retries", () => {
   const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16), key: "n" };
   store.prepare(1, 7, partOf(["m"], { mark }));
   assert.equal(outcomeOf(store.prepare(1, 8, partOf([], { mark }))), "LOCKED");
+  const retry = {
+    type: "idempotent",
+    mark,
+    command: { type: "reject", code: "CONFLICT" },
+  } as const;
+  assert.equal(outcomeOf(store.write(1, retry)), "LOCKED");
   const committed = store.commit(7);
   store.deliver(1);
   const retried = store.prepare(1, 8, partOf(["m"], { mark }));

@@ -1,9 +1,12 @@
 /**
  * A shard's side of two-phase commit: it checks its part of a write, and locks the part's keys until
  * shard 0 has decided. Reads ignore the locks, because a decision always gets a later revision.
+ *
+ * A lock keeps a key unchanged only if the part relies on its state. A plain put doesn't, so any
+ * number of them may be prepared for one key. They're applied in the order of their revisions.
  */
 import { acceptsWrites } from "../shard/fence.ts";
-import { keyInterval, merged, overlapsAny, toInterval } from "../shard/intervals.ts";
+import { keyInterval, merged, overlapsAny, toBound, toInterval } from "../shard/intervals.ts";
 import { ledgerOf } from "../shard/ledger.ts";
 import type { Interval } from "../shard/types.ts";
 import type {
@@ -13,6 +16,7 @@ import type {
   ParticipantStep,
   PartSummary,
   PreparedPart,
+  TransactionPut,
 } from "../types.ts";
 import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
@@ -33,22 +37,32 @@ function spanOf({ write }: Writes[number]): KeySpan {
   return write.type === "put" ? { start: write.key, end: null } : write.range;
 }
 
-export type Locks = Pick<PreparedPart, "written" | "locked">;
+export type Locks = Pick<PreparedPart, "written" | "read" | "mark">;
 
-/** Returns the keys that a part writes, and those that it reads or writes. */
-export function locksOf(part: Part): Locks {
-  const written = part.writes.map(spanOf).map(toInterval);
-  // Lock an idempotency record through its key, which every attempt of the request needs.
-  if (part.mark?.key !== undefined) written.push(keyInterval(part.mark.key));
-  const guarded = part.guards.map(({ comparison }) => toInterval(comparison.range));
-  return { written: merged(written), locked: merged([...written, ...guarded]) };
+function needsRecord({ mustExist, keepsValue, lease }: TransactionPut): boolean {
+  return mustExist === true || keepsValue === true || lease === "kept";
 }
 
-/** Whether one of two parts writes a key that the other uses. */
+/** Returns the keys that a part writes, and those on whose state its checks and its vote rely. */
+export function locksOf({ guards, writes, growthMax, mark }: Part): Locks {
+  const written = writes.map(spanOf).map(toInterval);
+  // An idempotency record moves with its key.
+  if (mark?.key !== undefined) written.push(keyInterval(mark.key));
+  const dependent = writes.filter(
+    ({ write }) => write.type === "delete" || needsRecord(write) || growthMax !== undefined,
+  );
+  const read = [...guards.map(({ comparison }) => comparison.range), ...dependent.map(spanOf)];
+  return { written: merged(written), read: merged(read.map(toInterval)), ...(mark && { mark }) };
+}
+
+/** Whether one side writes a key that the other has read, or both have one idempotency key. */
 export function excludes(one: Locks, other: Locks): boolean {
   return (
-    one.written.some((keys) => overlapsAny(other.locked, keys)) ||
-    one.locked.some((keys) => overlapsAny(other.written, keys))
+    one.written.some((keys) => overlapsAny(other.read, keys)) ||
+    one.read.some((keys) => overlapsAny(other.written, keys)) ||
+    (one.mark !== undefined &&
+      other.mark !== undefined &&
+      toBound(one.mark.id) === toBound(other.mark.id))
   );
 }
 
@@ -61,20 +75,29 @@ export function hasRoomForPart(
   return parts.length === 0 || (parts.length < PARTS_MAX && totalBytes <= PARTS_BYTES_MAX);
 }
 
-/** Whether a prepared part has locked some of these keys, so that they can't be written. */
-export function isLocked(view: StateView, intervals: readonly Interval[]): boolean {
+/** Whether a write must wait for a prepared part. */
+export function isLocked(view: StateView, locks: Locks): boolean {
   if (ledgerOf(view.settings).parts.length === 0) return false;
-  return view.parts().some(({ locked }) => intervals.some((one) => overlapsAny(locked, one)));
+  return view.parts().some((part) => excludes(locks, part));
+}
+
+/** Whether a prepared part reads or writes a key of this range. */
+export function hasLockIn(view: StateView, range: Interval): boolean {
+  if (ledgerOf(view.settings).parts.length === 0) return false;
+  return view
+    .parts()
+    .some((one) => overlapsAny(one.written, range) || overlapsAny(one.read, range));
 }
 
 /** Runs all checks of a part. @returns the changes that it makes, or its result if it makes none */
 export function checkPart(
   view: StateView,
   part: Part,
-): CommandResult | Pick<PreparedPart, "writes" | "changes" | "rangeBytes" | "written" | "locked"> {
+): CommandResult | Pick<PreparedPart, "writes" | "changes" | "rangeBytes" | keyof Locks> {
   const { sharding } = view.settings;
   const locks = locksOf(part);
-  if (sharding === undefined || !locks.locked.every((one) => acceptsWrites(sharding, one)))
+  const keys = merged([...locks.written, ...locks.read]);
+  if (sharding === undefined || !keys.every((one) => acceptsWrites(sharding, one)))
     return failed(view, "WRONG_SHARD");
   const record = part.mark === undefined ? null : view.recordOf(part.mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
@@ -166,8 +189,7 @@ export function applyPrepare(to: Applying, step: Step<"prepare">): CommandResult
   if (!hasRoomForPart(parts, bytes)) return failed(view, "LOCKED");
   const changed = checked.writes.map(({ write }) => write);
   const growth = part.growthMax === undefined ? [] : growthOf(view, part.growthMax, changed);
-  const mark = part.mark && { mark: part.mark };
-  sink.storePart({ id, ...checked, ...mark, growth, leases: leasesUsed(view, part) });
+  sink.storePart({ id, ...checked, growth, leases: leasesUsed(view, part) });
   changeLedger(to, { parts: [...parts, { id, snapshot, holdMs, bytes, index: view.index }] });
   return prepared;
 }
@@ -193,7 +215,7 @@ export function releaseParts(to: Applying, isOver: (part: PartSummary) => boolea
   for (const { id } of over) sink.dropPart(id);
   if (over.length > 0) changeLedger(to, { parts: parts.filter((one) => !over.includes(one)) });
   const { sharding } = view.settings;
-  if (sharding?.frozen?.settledAt === null && !isLocked(view, [sharding.frozen])) {
+  if (sharding?.frozen?.settledAt === null && !hasLockIn(view, sharding.frozen)) {
     const frozen = { ...sharding.frozen, settledAt: view.revision };
     sink.changeSettings({ ...view.settings, sharding: { ...sharding, frozen } });
   }

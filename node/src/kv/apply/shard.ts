@@ -29,7 +29,7 @@ import {
 } from "../types.ts";
 import { changeLedger, decide } from "./decisions.ts";
 import { applyGuestEnd, applyHosting } from "./lease.ts";
-import { applyFinish, applyPrepare, isLocked, releaseParts } from "./prepared.ts";
+import { applyFinish, applyPrepare, hasLockIn, releaseParts } from "./prepared.ts";
 import { applyAttach, applyCommit, applyConfirm, applyReserve } from "./sequencer.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
@@ -272,7 +272,7 @@ function freeze(context: Context, { move }: Step<"freeze">): Changed {
   const { view, state } = context;
   if (move.id <= state.decided.move || state.frozen !== null || !owns(state, move)) return null;
   const revision = advancePast(context, 0);
-  const settledAt = isLocked(view, [move]) ? null : revision;
+  const settledAt = hasLockIn(view, move) ? null : revision;
   return { frozen: { start: move.start, end: move.end, revision, settledAt } };
 }
 

@@ -146,7 +146,7 @@ const partRow = versioned(
     ),
     mark,
     written: list(intervalFormat),
-    locked: list(intervalFormat),
+    read: list(intervalFormat),
   }),
 );
 

@@ -16,6 +16,12 @@ function countOf(log: readonly string[], kind: string): number {
   return log.filter((one) => one === kind).length;
 }
 
+/** Returns a write that compares each key that it puts, and so locks it. It always succeeds. */
+function update(...keys: readonly string[]): Command {
+  const comparisons = keys.map((key) => version(key, "<", 2 ** 20));
+  return putIf(comparisons, ...keys);
+}
+
 /** Sends a write while some clients, whose requests overlap in time, repeat theirs. */
 async function outcomeAmid(busy: (client: number) => Command, write: Command): Promise<string> {
   const store = await MemoryShards.start();
@@ -36,10 +42,18 @@ async function outcomeAmid(busy: (client: number) => Command, write: Command): P
 
 test("writes to the same keys of two shards all succeed, with a few log entries each", async () => {
   const store = await MemoryShards.start();
-  const results = await store.run(times(50, () => store.write(putIf([], "1/a", "2/a"))));
+  const results = await store.run(times(50, () => store.write(update("1/a", "2/a"))));
   assert.deepEqual(new Set(results.map(outcomeOf)), new Set(["transaction"]));
   assert.equal(await store.run(store.versionOf("2/a")), 50);
   assert.ok(countOf(store.at(1).log, "prepare") <= 150, `${countOf(store.at(1).log, "prepare")}`);
+});
+
+test("500 writes that only put the same keys of two shards don't wait for each other", async () => {
+  const store = await MemoryShards.start();
+  store.at(0).onProposal = (one) => kindOf(one) === "commit" && sleep(store.runtime, 20);
+  const results = await store.run(times(500, () => store.write(putIf([], "1/a", "2/a"), 400)));
+  assert.deepEqual(new Set(results.map(outcomeOf)), new Set(["transaction"]));
+  assert.equal(await store.run(store.versionOf("2/a")), 500);
 });
 
 test("transactions that keep comparing a key don't starve a write to it", async () => {
@@ -77,7 +91,7 @@ test("if a queue outlasts the deadline, writes still commit at full rate, and th
   const outcomes: string[] = [];
   const clients = times(30, async () => {
     while (store.runtime.monotonicMs() < endMs)
-      outcomes.push(await store.write(putIf([], "1/a", "2/a"), 50).then(outcomeOf, codeOf));
+      outcomes.push(await store.write(update("1/a", "2/a"), 50).then(outcomeOf, codeOf));
   });
   await store.run(clients);
   assert.deepEqual(new Set(outcomes), new Set(["transaction", "LOCKED"]));
@@ -88,7 +102,7 @@ test("if a queue outlasts the deadline, writes still commit at full rate, and th
 test("a write that waits long for one shard's lock holds none on another, where it would expire", async () => {
   const store = await MemoryShards.start();
   store.at(0).onProposal = (one) => kindOf(one) === "commit" && sleep(store.runtime, 50);
-  const writes = times(25, (client) => store.write(putIf([], `1/${client}`, "2/a"), 2000));
+  const writes = times(25, (client) => store.write(update(`1/${client}`, "2/a"), 2000));
   assert.deepEqual(new Set((await store.run(writes)).map(outcomeOf)), new Set(["transaction"]));
   assert.equal(countOf(store.at(1).log, "expire"), 0);
 });

@@ -10,11 +10,10 @@ import {
   type CommandResult,
   excludes,
   hasRoomForPart,
-  intervalsOf,
   type Locks,
   ledgerOf,
   locksOf,
-  merged,
+  locksOfWrite,
   partBytes,
   toRevision,
 } from "../../kv/index.ts";
@@ -139,8 +138,15 @@ export class LockQueue {
     for (const { id, index, bytes } of this.#parts()) {
       try {
         const locks = known.get(index) ?? this.#options.driver().reader.preparedPart(id);
-        const { written = [], locked = [] } = locks ?? {};
-        this.#held.set(index, { id, bytes, written, locked, hasGuards: false });
+        const { written = [], read = [], mark } = locks ?? {};
+        this.#held.set(index, {
+          id,
+          bytes,
+          written,
+          read,
+          ...(mark && { mark }),
+          hasGuards: false,
+        });
       } catch (error) {
         // Storage has already reported the damage, and the node is halting.
         tolerate(error);
@@ -154,12 +160,12 @@ export class LockQueue {
     const [held, version] = [this.#readHeld(), this.#version()];
     const isDeposed = this.#options.driver().position().raft.role !== "leader";
     // Outdated guards fail without taking a lock, so try all of them at once.
-    const line = new Line(held, this.#hasGuardFailed);
+    const earlier = new EarlierClaims(held, this.#hasGuardFailed);
     [this.#isDue, this.#hasGuardFailed, this.#checkedVersion] = [false, false, version];
     for (const waiter of this.#waiters) {
       const { claim, turn } = waiter;
       const isFutile = waiter.version === version && held.length > 0;
-      const isFree = !waiter.isProposed && line.admits(claim) && !isFutile;
+      const isFree = !waiter.isProposed && earlier.admits(claim) && !isFutile;
       const isLate = waiter.patience.hasPassed;
       if (turn !== null && (isFree || isDeposed || isLate || !turn.waits)) {
         // A deposed leader's proposal fails with NO_LEADER, so the router tries the new one.
@@ -168,13 +174,13 @@ export class LockQueue {
         waiter.turn = null;
         turn.resolve(waiter.isProposed);
       }
-      line.add(claim, waiter.isProposed);
+      earlier.add(claim, waiter.isProposed);
     }
   }
 }
 
 /** The claims that precede a waiter. */
-class Line {
+class EarlierClaims {
   readonly #held: readonly Claim[];
   readonly #triesGuards: boolean;
   readonly #proposedParts: Claim[] = [];
@@ -215,10 +221,7 @@ function prepareOf(command: Command) {
 
 function claimOf(command: Command): Claim {
   const step = prepareOf(command);
-  if (step === null) {
-    const written = merged(intervalsOf(command));
-    return { id: null, bytes: 0, hasGuards: false, written, locked: written };
-  }
+  if (step === null) return { id: null, bytes: 0, hasGuards: false, ...locksOfWrite(command) };
   const { id, part } = step;
   return { id, bytes: partBytes(part), hasGuards: part.guards.length > 0, ...locksOf(part) };
 }

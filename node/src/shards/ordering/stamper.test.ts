@@ -1,8 +1,9 @@
 /** Tests the leader of shard 1 against the real sequencer, with a network and a log that can stall. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
+import { creating, outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
 import { put } from "../../../testing/mvcc/state.ts";
 import type { Command, CommandResult } from "../../kv/index.ts";
 import { type RaftStatus, toLogIndex, toTerm } from "../../raft/index.ts";
@@ -165,7 +166,7 @@ test("neither a write nor a barrier overtakes a decision whose proposal was reje
 
 test("a write to a locked key waits without calling shard 0, and follows the part's commit", async () => {
   const world = new World();
-  world.store.prepare(1, 7, partOf(["m"]));
+  world.store.prepare(1, 7, creating("m"));
   const write = world.write(put("m", "v"));
   assert.ok(await isPending(write));
   const { length } = world.calls;
@@ -178,8 +179,8 @@ test("a write to a locked key waits without calling shard 0, and follows the par
 
 test("a write to a locked key goes on after an abort, or fails at its deadline", async () => {
   const world = new World();
-  world.store.prepare(1, 7, partOf(["m"]));
-  world.store.prepare(1, 8, partOf(["n"]));
+  world.store.prepare(1, 7, creating("m"));
+  world.store.prepare(1, 8, creating("n"));
   const [freed, stuck] = [world.write(put("m", "v")), world.write(put("n", "v"))];
   await nextTurn();
   await world.write({ type: "shard", step: { type: "abort", id: 7 } });
@@ -192,7 +193,7 @@ test("a write to a locked key goes on after an abort, or fails at its deadline",
 
 test("a write that waits for a lock fails without effect once its leader is deposed", async () => {
   const world = new World();
-  world.store.prepare(1, 7, partOf(["m"]));
+  world.store.prepare(1, 7, creating("m"));
   const write = world.write(put("m", "v"));
   assert.ok(await isPending(write));
   world.role = "follower";
@@ -202,7 +203,7 @@ test("a write that waits for a lock fails without effect once its leader is depo
 
 test("a part that is sent again doesn't wait for its own locks, even behind other writes", async () => {
   const world = new World();
-  const step = { type: "prepare", id: 7, snapshot: 0, holdMs: 1, part: partOf(["m"]) } as const;
+  const step = { type: "prepare", id: 7, snapshot: 0, holdMs: 1, part: creating("m") } as const;
   await world.write({ type: "shard", step });
   assert.ok(await isPending(world.write(put("m", "v"))));
   assert.equal(outcomeOf(await world.write({ type: "shard", step })), "settings");
@@ -210,7 +211,7 @@ test("a part that is sent again doesn't wait for its own locks, even behind othe
 
 test("a part that must not wait gives up on an undecided part's lock, but not on a committed one's", async () => {
   const world = new World();
-  world.store.prepare(1, 7, partOf(["m"]));
+  world.store.prepare(1, 7, creating("m"));
   const step = { type: "prepare", id: 8, snapshot: 0, holdMs: 1, part: partOf(["m"]) } as const;
   assert.equal(outcomeOf(await world.write({ type: "shard", step }, false)), "LOCKED");
   world.store.commit(7);

@@ -1,4 +1,5 @@
 /** Tests that a write over several shards has the limits and errors of an unsharded store. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
@@ -104,7 +105,7 @@ test("a write that finds a lock until its deadline succeeds when it's retried wi
   const store = await MemoryShards.start();
   const commit = Promise.withResolvers<void>();
   before(store, [0, "commit"], () => commit.promise);
-  const holder = store.write(putIf([], "1/a", "a"));
+  const holder = store.write(deleteRange("1/", "2"));
   const mark = { id: bytes("0123456789abcdef"), fingerprint: new Uint8Array(16) };
   const command = { type: "idempotent", mark, command: putIf([], "b", "1/a") } as const;
   assert.equal(outcomeOf(await store.run(store.write(command, 100))), "LOCKED");
