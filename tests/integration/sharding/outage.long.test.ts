@@ -255,6 +255,24 @@ for (const [state, fault] of Object.entries(faults)) {
   }
 }
 
+test("a move whose source hangs is canceled once that is back", DEADLINE, () =>
+  store.check(async () => {
+    const client = store.via(0);
+    for (let at = 0; at < 100; at += 1) await client.put(`c/bulk/${at}`, "v".repeat(300_000));
+    await client.admin.moveRange({ prefix: "c/bulk/", shard: 1 });
+    await eventually("the copy has begun", async () => {
+      return ((await client.admin.shards()).move?.copiedBytes ?? 0) > 0;
+    });
+    await during(faults.hung, 2, async () => {
+      await isNoticed(2);
+      assert.equal((await client.admin.cancelMove()).move?.phase, "canceling");
+      for (const key of ["a/k", "b/k"]) await client.put(key, "v");
+    });
+    assert.equal((await store.settled()).lastMove?.phase, "canceled");
+    assert.equal((await client.deleteRange({ prefix: "c/bulk/" })).deleted, 100);
+  }),
+);
+
 test("a key rotation waits for a hung shard, while the others accept writes", DEADLINE, () =>
   store.check(async () => {
     const ring = rotate(readRing(nodeOf(0)));
