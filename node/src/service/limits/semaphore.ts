@@ -107,7 +107,7 @@ export class Semaphore {
   }
 }
 
-/** One semaphore for each set of shards, so that a slow shard delays only the tasks that need it. */
+/** One semaphore for each set of shards, so that a slow shard delays only its own tasks. */
 export class ShardSemaphores {
   readonly #slots: number;
   readonly #byShards = new Map<number, Semaphore>();

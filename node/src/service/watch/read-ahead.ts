@@ -38,8 +38,8 @@ export class ValueReadAhead {
   }
 
   /**
-   * Fetches the first values of a page, so that sending it doesn't wait for a shard. If one is down,
-   * it tries again until that is back, or the watch is closed.
+   * Fetches the first values of a page, so that sending it doesn't wait for a shard. If one is
+   * down, it tries again until that is back, or the watch is closed.
    * @returns how many changes are ready: whole revisions, and at least the first one
    */
   async preload(

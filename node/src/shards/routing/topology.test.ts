@@ -31,7 +31,11 @@ test("after a handover, new watches don't need a source that died before it rele
   const range = { start: "m", end: "n", restsUntilMs: 0 };
   const owning = (number: number, tenure: Tenure) => {
     const state = { ...firstShardState(number, NO_MAP), owned: [tenure] };
-    return { number, isDown: number === 1, position: { index: 1, state } } as unknown as ShardClient;
+    return {
+      number,
+      isDown: number === 1,
+      position: { index: 1, state },
+    } as unknown as ShardClient;
   };
   const topology = new Topology({ shard: 0 } as ShardsOptions, {} as Host);
   topology.shards = [
