@@ -117,7 +117,10 @@ export class Auditor {
     )
       return "the leaders";
     const listed = summarize(store, [store]).periods.at(-1);
-    const isReported = isDeepStrictEqual(listed, status.periods.at(-1));
+    // A status may round down the end of a period that a gap in another shard's log has cut short.
+    const isRounded = store.catalogs.size > 1 && listed !== store.periods.at(-1);
+    if (isRounded) for (const period of status.periods) this.#checkReported(store, period);
+    const isReported = isRounded || isDeepStrictEqual(listed, status.periods.at(-1));
     return isReported && (listed || store.catalogs.size > 1)
       ? ""
       : `a report of ${JSON.stringify(listed)}`;
