@@ -139,6 +139,8 @@ export class Restores {
     const [end, revision] = [layout[0]?.target, this.#revisionAtTime ?? 0];
     const isCut = this.areClocksRight && end?.type === "revision" && end.revision < revision;
     assertProperty(!isCut, PROPERTIES.exact, () => `${JSON.stringify(end)} is before ${revision}`);
+    // After a clock jump, a time may stand for the nearest revision that all shards have.
+    if (target.type === "time" && end?.type === "revision") this.#revisionAtTime = end.revision;
     if (layout.length > 1 && states.size < layout.length) coverage.count("layouts from samples");
     const restored = new Map<string, KvRecord>();
     const owners: string[] = [];
