@@ -71,7 +71,7 @@ export const archiveBugs: readonly Mutant[] = [
     ],
     caughtBy: byUnit(
       "node/src/archive/read/layout.test.ts",
-      "a restore to a time takes all shards to shard 0's revision at that time, if all have archived it",
+      "a restore to a time takes all shards to shard 0's revision then, or to the nearest one that all have",
     ),
   },
   {
