@@ -3,6 +3,7 @@
  * and whose validators check that the history is linearizable. The Go program calls this server to
  * create stores, inject faults, and get the applied commands at the end.
  */
+import assert from "node:assert/strict";
 import { createServer, type IncomingMessage } from "node:http";
 import { setTimeout } from "node:timers/promises";
 import { seed } from "../budget.test-kit.ts";
@@ -66,16 +67,23 @@ class RobustnessStore {
   readonly clusters: readonly TestCluster[];
   readonly #network = new FaultNetwork();
   readonly #store: TestCluster | MovingShards;
-  readonly #random: Random;
+  /** The cluster that gets the fault. */
+  readonly #victim: TestCluster;
 
   constructor(shards: number, random: Random) {
     // Keep the whole log, because the validators need every command.
     const log = { snapshotCatchupEntries: 10_000_000, snapshotCatchupEntriesMax: 10_000_000 };
     const options = { servesEtcd: true, network: this.#network, settings: { log } };
-    const store = shards === 1 ? new TestCluster(options) : new MovingShards(options, CUTS);
+    // The other shards have one node each, or two cores couldn't serve the load that etcd requires.
+    const victim = random.integer(0, shards - 1);
+    const nodesByShard = Array.from({ length: shards }, (_, shard) => (shard === victim ? 3 : 1));
+    const store =
+      shards === 1
+        ? new TestCluster(options)
+        : new MovingShards({ ...options, nodesByShard }, CUTS);
     this.#store = store;
     this.clusters = store instanceof MovingShards ? store.store.shards : [store];
-    this.#random = random;
+    this.#victim = this.clusters[victim] ?? assert.fail();
   }
 
   get #shards(): MovingShards | null {
@@ -92,14 +100,14 @@ class RobustnessStore {
     const token = await tokenFor(store instanceof MovingShards ? store.store.shard(0) : store);
     // The tests watch on every endpoint. With shards, they get three too: one node of each shard.
     const nodes = this.#shards
-      ? this.clusters.flatMap(({ nodes }, shard) => nodes[shard] ?? [])
+      ? this.clusters.flatMap(({ nodes }) => nodes.slice(0, 1))
       : this.#nodes;
     return { endpoints: nodes.map(({ etcdAddress }) => etcdAddress), token };
   }
 
   /** Injects a fault into the leader, since that is the worst node to lose. */
   async inflict(fault: Fault): Promise<void> {
-    const cluster = this.#random.pick(this.clusters);
+    const cluster = this.#victim;
     await this.#shards?.moves.progresses(MOVES);
     await fault({ cluster, network: this.#network }, await cluster.leader());
     await cluster.leader();

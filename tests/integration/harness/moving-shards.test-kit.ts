@@ -8,9 +8,8 @@ import type { TestContext } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
 import { seed } from "../../budget.test-kit.ts";
 import { Random } from "../../simulation/random.test-kit.ts";
-import type { ClusterOptions } from "./cluster.test-kit.ts";
 import { ConstantMoves } from "./constant-moves.test-kit.ts";
-import { ShardedStore } from "./sharded-store.test-kit.ts";
+import { type ShardedOptions, ShardedStore } from "./sharded-store.test-kit.ts";
 
 const SHARDS = 3;
 /** How many keys of the workload are remembered as places to cut. */
@@ -31,7 +30,7 @@ export class MovingShards {
   #moves: ConstantMoves | null = null;
 
   /** @param cuts prefixes of the workload's keys, which leave shard 0 before the workload starts */
-  constructor(options: ClusterOptions, cuts: readonly string[]) {
+  constructor(options: ShardedOptions, cuts: readonly string[]) {
     // Up to nine nodes share the machine, so they poll their files less often than in other tests.
     const auth = { reloadMs: 1000, ...options.settings?.["auth"] };
     this.store = new ShardedStore(SHARDS, { ...options, settings: { ...options.settings, auth } });

@@ -6,22 +6,29 @@ import { type ClusterOptions, TestCluster } from "./cluster.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 import { eventually, WAIT_MS, type WaitOptions } from "./polling.test-kit.ts";
 
+export interface ShardedOptions extends ClusterOptions {
+  /** The number of nodes in each shard, if they differ. */
+  readonly nodesByShard?: readonly number[];
+}
+
 export class ShardedStore {
   /** The clusters, by shard number. The nodes of shard 1 are `s1-node-1` and so on. */
   readonly shards: TestCluster[] = [];
 
   /** Creates `shards` clusters, each with these options. */
-  constructor(shards: number, options: ClusterOptions = {}) {
+  constructor(shards: number, { nodesByShard, ...options }: ShardedOptions = {}) {
     for (let shard = 0; shard < shards; shard += 1) {
       const sharding = { shard, ...options.settings?.["sharding"] };
       // Use a long timeout, because all nodes connect to each other at once on one machine.
       const peers = { connectTimeoutMs: 10_000, ...options.settings?.["peers"] };
       const settings = { ...options.settings, sharding, peers };
       const [home] = this.shards;
+      const nodes = nodesByShard?.[shard];
       this.shards.push(
         new TestCluster({
           ...options,
           settings,
+          ...(nodes !== undefined && { nodes }),
           ...(home && { shardOf: home, namePrefix: `s${shard}-` }),
         }),
       );
