@@ -255,7 +255,7 @@ for (const [state, fault] of Object.entries(faults)) {
   }
 }
 
-test("a move whose source hangs is canceled once that is back", DEADLINE, () =>
+test("a move whose source hangs can be canceled, and then others can run", DEADLINE, () =>
   store.check(async () => {
     const client = store.via(0);
     for (let at = 0; at < 100; at += 1) await client.put(`c/bulk/${at}`, "v".repeat(300_000));
@@ -265,10 +265,12 @@ test("a move whose source hangs is canceled once that is back", DEADLINE, () =>
     });
     await during(faults.hung, 2, async () => {
       await isNoticed(2);
-      assert.equal((await client.admin.cancelMove()).move?.phase, "canceling");
+      await client.admin.cancelMove();
+      assert.equal((await store.settled()).lastMove?.phase, "canceled");
+      for (const shard of [1, 0]) await store.move("a/", shard);
       for (const key of ["a/k", "b/k"]) await client.put(key, "v");
     });
-    assert.equal((await store.settled()).lastMove?.phase, "canceled");
+    await store.move("c/bulk/1", 1);
     assert.equal((await client.deleteRange({ prefix: "c/bulk/" })).deleted, 100);
   }),
 );

@@ -3,6 +3,7 @@
  * removes drained shards. Each decision is a compare-and-swap, so a deposed leader has no effect.
  */
 
+import { ledgerOf } from "../../kv/index.ts";
 import {
   ALL_KEYS,
   covers,
@@ -115,16 +116,20 @@ export class Coordinator {
     return null;
   }
 
-  /** Ends a move of keys between shards. If canceled, it doesn't wait for the receiving shard. */
+  /** Ends a move of keys between shards. If it's canceled, a shard that is down doesn't delay it. */
   #finish(map: ShardMap, move: Move): Change {
     const source = this.#topology.shards[move.from];
     if (source === undefined) throw new Error(`move ${move.id} has no source`);
     const { decided, garbage } = stateOf(source);
-    // Wait until the source shard has committed or canceled the move, and deleted any leftovers.
-    if (decided.move !== move.id || garbage.some((one) => one.move === move.id)) return null;
+    const { handedOver } = ledgerOf(this.#options.driver().position().state.settings);
+    // Shard 0 rejects the handover of a canceled move, and its source ends a freeze by itself.
+    const isAbandoned = source.isDown && map.cancelReason !== "" && handedOver < move.id;
+    // Otherwise wait until the source has released or kept the range, and deleted any leftovers.
+    const isOver = decided.move === move.id && !garbage.some((one) => one.move === move.id);
+    if (!isOver && !isAbandoned) return null;
     const ended = { move: null, cancelReason: "" };
     this.#movedAtMs = this.#options.runtime.monotonicMs();
-    if (decided.until !== null) return { ...ended, last: { move, cancelReason: "" } };
+    if (isOver && decided.until !== null) return { ...ended, last: { move, cancelReason: "" } };
     const last = { move, cancelReason: map.cancelReason };
     if (move.reason === "manual") return { ...ended, last, goal: laterGoal(map, move) };
     this.#pausedUntilMs = this.#movedAtMs + BACKOFF_MS;

@@ -64,3 +64,19 @@ test("the target discards its copy of a canceled move, but not of a range that w
   );
   assert.deepEqual(steps, ["discard", undefined]);
 });
+
+test("the target discards its copy of a move that ended while its source was down", () => {
+  const cursor = { key: move.start, revision: 0, sub: 0, record: 0, isCaughtUp: false };
+  const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
+  const states = [firstShardState(0, map), own, firstShardState(2, map)];
+  const ended = { ...map, version: move.id + 2, move: null };
+  const action = nextTargetAction({ map: ended, own, states, mayFreeze: true });
+  assert.partialDeepStrictEqual(action, { step: { type: "discard" } });
+});
+
+test("a range isn't handed over while its source has frozen only a part of it", () => {
+  const cursor = { key: move.end, revision: 8, sub: 0, record: 0, isCaughtUp: true };
+  const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
+  const frozen = { start: move.start, end: "a/b", revision: 5, settledAt: 5 };
+  assert.equal(nextStep(own, { ...firstShardState(2, map), frozen }), "freeze");
+});

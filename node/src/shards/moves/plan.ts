@@ -58,12 +58,15 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
     const isHandedOver = source?.decided.move === move.id && source.decided.until !== null;
     return isHandedOver ? null : at(own.shard, { type: "discard", move: move.id });
   }
+  // The move was canceled while its source was down.
+  if (map.version > move.id && map.move?.id !== move.id)
+    return at(own.shard, { type: "discard", move: move.id });
   if (map.cancelReason !== "") return null;
   if (!cursor.isCaughtUp) return { type: "copy", incoming };
-  if (source.frozen === null) {
-    const mayFreeze = facts.mayFreeze && hasStored(source, move);
-    return mayFreeze ? at(move.from, { type: "freeze", move }) : { type: "copy", incoming };
-  }
+  if (!hasStored(source, move)) return { type: "copy", incoming };
+  // A source that was down may still have frozen the range of an earlier move.
+  if (source.frozen?.start !== move.start || source.frozen.end !== move.end)
+    return facts.mayFreeze ? at(move.from, { type: "freeze", move }) : { type: "copy", incoming };
   const { revision: frozenAt, settledAt } = source.frozen;
   if (settledAt === null) return null;
   if (cursor.revision <= settledAt) return { type: "copy", incoming };
