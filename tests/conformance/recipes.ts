@@ -42,6 +42,10 @@ function adapt(source: string): string {
       .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex")
       // The one test that isolates a member needs the same real members as those with a bridge.
       .replace(/(func TestEndpointSwitchResolvesViolation\(.*?Size: 3)/s, "$1, UseBridge: true")
+      // Three tests restart members without a quorum. A node then accepts no connections.
+      .replace(/^func Test\w+OrderViolation\(.*?^}/gms, (test) =>
+        test.replaceAll(".Stop(t)", ".Hide(t)").replaceAll(".Restart(t)", ".Reveal(t)"),
+      )
       // Two tests compare a cached header with a new one, but a move takes revisions too.
       .replaceAll("(cResp), protocmp.Transform()", "$&, gaps()")
       // One test takes it for granted that the first put gets revision 2. Ask the put instead.

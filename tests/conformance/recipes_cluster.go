@@ -11,11 +11,13 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 )
 
 type ClusterConfig struct {
@@ -37,6 +39,7 @@ type Member struct {
 	cluster     *Cluster
 	number      int
 	connections sync.Map
+	isHidden    atomic.Bool
 }
 
 func (m *Member) inflict(fault string) {
@@ -50,6 +53,17 @@ func (m *Member) InjectPartition(testing.TB, ...*Member)  { m.inflict("isolate")
 func (m *Member) RecoverPartition(testing.TB, ...*Member) { m.inflict("heal") }
 func (m *Member) Bridge() *Member                         { return m }
 
+// Hide cuts a member off from its peers and its clients. Unlike a stopped one, it needs no quorum
+// to serve serializable reads again.
+func (m *Member) Hide(testing.TB) {
+	m.isHidden.Store(true)
+	m.DropConnections()
+	m.inflict("isolate")
+}
+
+// Reveal lets clients connect to a hidden member. It stays cut off from its peers.
+func (m *Member) Reveal(testing.TB) error { m.isHidden.Store(false); return nil }
+
 func (m *Member) DropConnections() {
 	for connection := range m.connections.Range {
 		m.connections.Delete(connection)
@@ -58,6 +72,9 @@ func (m *Member) DropConnections() {
 }
 
 func (m *Member) dial(ctx context.Context, address string) (net.Conn, error) {
+	if m.isHidden.Load() {
+		return nil, net.ErrClosed
+	}
 	connection, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err == nil {
 		m.connections.Store(connection, nil)
@@ -65,8 +82,13 @@ func (m *Member) dial(ctx context.Context, address string) (net.Conn, error) {
 	return connection, err
 }
 
-// tokens has each endpoint's token, for the clients that tests create themselves.
-var tokens sync.Map
+// memberAt has each endpoint's member, for the clients that tests create themselves.
+var memberAt sync.Map
+
+func find(endpoint string) *Member {
+	member, _ := memberAt.Load(endpoint)
+	return member.(*Member)
+}
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -88,18 +110,15 @@ func NewCluster(_ testing.TB, config *ClusterConfig) *Cluster {
 	c := &Cluster{}
 	must(c, json.NewDecoder(resp.Body).Decode(c))
 	for node, endpoint := range c.Endpoints {
-		tokens.Store(endpoint, c.Token)
 		c.Members = append(c.Members, &Member{GRPCURL: endpoint, cluster: c, number: node})
+		memberAt.Store(endpoint, c.Members[node])
 		c.clients = append(c.clients, c.connect(node))
 	}
 	return c
 }
 
 func (c *Cluster) connect(node int) *clientv3.Client {
-	return must(NewClient(nil, clientv3.Config{
-		Endpoints:   c.Endpoints[node : node+1],
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(c.Members[node].dial)},
-	}))
+	return must(NewClient(nil, clientv3.Config{Endpoints: c.Endpoints[node : node+1]}))
 }
 
 func (c *Cluster) post(path string) {
@@ -137,8 +156,17 @@ func MakeMultiNodeClients(_ testing.TB, c *Cluster, made *[]*clientv3.Client) fu
 }
 
 func NewClient(_ testing.TB, config clientv3.Config) (*clientv3.Client, error) {
-	token, _ := tokens.Load(config.Endpoints[0])
-	config.Token = token.(string)
+	config.Token = find(config.Endpoints[0]).cluster.Token
+	config.DialOptions = []grpc.DialOption{
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return find(address).dial(ctx, address)
+		}),
+		// A process takes longer to restart than etcd's in-process members. Don't back off meanwhile.
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: time.Second / 10, Multiplier: 1, MaxDelay: time.Second / 10},
+			MinConnectTimeout: 20 * time.Second,
+		}),
+	}
 	return clientv3.New(config)
 }
 

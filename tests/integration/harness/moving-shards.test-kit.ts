@@ -28,6 +28,7 @@ export class MovingShards {
   /** Keys that the workload has used. Some are kept after their deletion, as they may return. */
   #keys: readonly string[];
   #moves: ConstantMoves | null = null;
+  #client: KVStoreClient | null = null;
 
   /** @param cuts prefixes of the workload's keys, which leave shard 0 before the workload starts */
   constructor(options: ShardedOptions, cuts: readonly string[]) {
@@ -48,6 +49,7 @@ export class MovingShards {
     for (const [at, prefix] of this.#cuts.entries())
       await store.move(prefix, 1 + (at % (SHARDS - 1)));
     const client = store.client();
+    this.#client = client;
     const choose = () => this.#choosePrefix(client);
     this.#moves = new ConstantMoves(store, choose, this.#random.fork("targets"));
   }
@@ -62,8 +64,11 @@ export class MovingShards {
   }
 
   async destroy(): Promise<void> {
+    const stopping = this.#moves?.[Symbol.asyncDispose]();
+    // Without a quorum, a request of the moves would wait for its whole timeout.
+    this.#client?.abort();
     try {
-      await this.#moves?.[Symbol.asyncDispose]();
+      await stopping;
     } finally {
       await this.store.destroy();
     }
