@@ -3,11 +3,11 @@
  * removes drained shards. Each decision is a compare-and-swap, so a deposed leader has no effect.
  */
 
-import { ledgerOf } from "../../kv/index.ts";
 import {
   ALL_KEYS,
   covers,
   encloses,
+  ledgerOf,
   type Move,
   owns,
   type ShardMap,
