@@ -427,7 +427,7 @@ test("a committed transaction gets its response even after its deadline", async 
     return listed.promise;
   });
   await isListing.promise;
-  const waits = t.mock.method(Semaphore.prototype, "run").mock;
+  const waits = t.mock.method(Semaphore.prototype, "runOn").mock;
   commit.resolve();
   // Wait for five semaphore calls: three for memory, and two for a turn to read a page.
   await until(() => waits.callCount() === 5);

@@ -121,9 +121,8 @@ export class Coordinator {
     const source = this.#topology.shards[move.from];
     if (source === undefined) throw new Error(`move ${move.id} has no source`);
     const { decided, garbage } = stateOf(source);
-    const { handedOver } = ledgerOf(this.#options.driver().position().state.settings);
     // Shard 0 rejects the handover of a canceled move, and its source ends a freeze by itself.
-    const isAbandoned = source.isDown && map.cancelReason !== "" && handedOver < move.id;
+    const isAbandoned = source.isDown && map.cancelReason !== "" && !this.#isHandedOver(move);
     // Otherwise wait until the source has released or kept the range, and deleted any leftovers.
     const isOver = decided.move === move.id && !garbage.some((one) => one.move === move.id);
     if (!isOver && !isAbandoned) return null;
@@ -134,6 +133,10 @@ export class Coordinator {
     if (move.reason === "manual") return { ...ended, last, goal: laterGoal(map, move) };
     this.#pausedUntilMs = this.#movedAtMs + BACKOFF_MS;
     return { ...ended, last };
+  }
+
+  #isHandedOver({ id }: Move): boolean {
+    return ledgerOf(this.#options.driver().position().state.settings).handedOver >= id;
   }
 
   async #plan(map: ShardMap): Promise<Change> {
