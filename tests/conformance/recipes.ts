@@ -42,6 +42,8 @@ function adapt(source: string): string {
       .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex")
       // The one test that isolates a member needs the same real members as those with a bridge.
       .replace(/(func TestEndpointSwitchResolvesViolation\(.*?Size: 3)/s, "$1, UseBridge: true")
+      // One test watches from revision 1, so it needs a new store, as those with a bridge get.
+      .replace(/(func TestMutexWaitsOnCurrentHolder\(.*?Size: \d)/s, "$1, UseBridge: true")
       // Three tests restart members without a quorum. A node then accepts no connections.
       .replace(/^func Test\w+OrderViolation\(.*?^}/gms, (test) =>
         test.replaceAll(".Stop(t)", ".Hide(t)").replaceAll(".Restart(t)", ".Reveal(t)"),
