@@ -161,6 +161,7 @@ test("unfinished requests from clients without permissions can't use up the memo
 });
 
 test("a request that doesn't arrive in time is rejected, and its memory is freed", async () => {
+  useLoopClock();
   await using node = await start({}, "--timeouts.bodyMs=100", "--timeouts.headersMs=100");
   const withBody = endpoints.filter(({ verb }) => verb === "POST" || verb === "PUT");
   const calls = withBody.map((one) => node.open(one, node.bearer(), unfinished).begin(500));

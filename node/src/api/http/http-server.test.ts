@@ -78,7 +78,8 @@ test("a body that arrives too slowly gets REQUEST_TIMEOUT, and nothing is writte
 
 for (const [name, start] of Object.entries({ TCP: listen, TLS: listenSecurely })) {
   test(`over ${name}, a PUT that got a 408 isn't applied if its remaining bytes arrive afterwards`, async () => {
-    await using on = await start("--timeouts.headersMs=100", "--timeouts.bodyMs=200");
+    // The limit for headers also applies to the TLS handshake, which must finish.
+    await using on = await start("--timeouts.headersMs=800", "--timeouts.bodyMs=800");
     const request = ["PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 2", "", "12"].join(
       "\r\n",
     );
