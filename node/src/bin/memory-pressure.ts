@@ -5,8 +5,10 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** How often memory is checked: about once per scheduler time slice on a busy node. */
-const CHECK_MS = 10;
+/** The time between checks. The minimum is about one scheduler time slice on a busy node. */
+const CHECK_MS = { min: 10, max: 250 };
+/** Faster than a node can fill memory. With room to spare, it checks less often, to save CPU time. */
+const BYTES_PER_MS_MAX = 2 * 2 ** 20;
 /** The node is near its limit if less than this is free. Mapped files count as used. */
 const FREE_BYTES_MIN = 24 * 2 ** 20;
 /** Minimum memory growth since the last garbage collection before another one is forced. */
@@ -24,12 +26,16 @@ export function collectNearLimit(memoryBytes: number): void {
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
   const collect: () => void = runInNewContext("gc");
   let lowestBytes = allocatedBytes();
-  setInterval(() => {
+  const check = (): void => {
     const bytes = allocatedBytes();
+    const spareBytes = memoryBytes - process.memoryUsage.rss() - FREE_BYTES_MIN;
     lowestBytes = Math.min(lowestBytes, bytes);
-    if (bytes - lowestBytes < GROWTH_BYTES_MIN) return;
-    if (memoryBytes - process.memoryUsage.rss() >= FREE_BYTES_MIN) return;
-    collect();
-    lowestBytes = allocatedBytes();
-  }, CHECK_MS).unref();
+    if (spareBytes < 0 && bytes - lowestBytes >= GROWTH_BYTES_MIN) {
+      collect();
+      lowestBytes = allocatedBytes();
+    }
+    const safeMs = Math.floor(spareBytes / BYTES_PER_MS_MAX);
+    setTimeout(check, Math.min(CHECK_MS.max, Math.max(CHECK_MS.min, safeMs))).unref();
+  };
+  check();
 }

@@ -423,7 +423,7 @@ export interface Runtime {
   defer(task: () => void): void;
   /** Runs `task` when the current callback has returned, before any I/O (a microtask). */
   soon(task: () => void): void;
-  /** Calls `task` every `ms` until the returned function is called. */
+  /** Calls `task` every `ms` until the returned function is called. The first call may be early. */
   every(ms: number, task: () => void): () => void;
   /** Calls `task` once after `ms` unless the returned function is called before. */
   after(ms: number, task: () => void): () => void;
