@@ -4484,6 +4484,9 @@ paths:
                         available:
                           type: boolean
                           description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
+                        rolledBack:
+                          type: boolean
+                          description: True if the shard has lost committed writes. It's unavailable until it's recovered
                         leader:
                           anyOf:
                             - type: string
@@ -5016,6 +5019,9 @@ paths:
                         available:
                           type: boolean
                           description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
+                        rolledBack:
+                          type: boolean
+                          description: True if the shard has lost committed writes. It's unavailable until it's recovered
                         leader:
                           anyOf:
                             - type: string
@@ -5584,6 +5590,9 @@ paths:
                         available:
                           type: boolean
                           description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
+                        rolledBack:
+                          type: boolean
+                          description: True if the shard has lost committed writes. It's unavailable until it's recovered
                         leader:
                           anyOf:
                             - type: string
@@ -6077,6 +6086,9 @@ paths:
                         available:
                           type: boolean
                           description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
+                        rolledBack:
+                          type: boolean
+                          description: True if the shard has lost committed writes. It's unavailable until it's recovered
                         leader:
                           anyOf:
                             - type: string
@@ -6550,6 +6562,9 @@ paths:
                         available:
                           type: boolean
                           description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
+                        rolledBack:
+                          type: boolean
+                          description: True if the shard has lost committed writes. It's unavailable until it's recovered
                         leader:
                           anyOf:
                             - type: string

@@ -386,7 +386,8 @@ const serverErrors = {
     status: 503,
     title: "Shard unavailable",
     retryable: true,
-    meaning: "A shard that the request needs is down or unreachable. The request had no effect.",
+    meaning:
+      "A shard that the request needs is down, unreachable or rolled back. The request had no effect.",
     action: "Retry later. The detail has the shard's number, and `kv shards` shows its state.",
   },
   OVERLOADED: {

@@ -109,6 +109,9 @@ const shardStatus = jsonObject({
       "A `filling` shard is new and receives its share of keys. A `draining` one will be removed",
   }),
   available: flag("False if requests for the shard's keys fail with SHARD_UNAVAILABLE"),
+  rolledBack: Type.Optional(
+    flag("True if the shard has lost committed writes. It's unavailable until it's recovered"),
+  ),
   leader: nullable(Type.String(), "The name of the shard's leader, if one is known"),
   revision: count("The shard's latest known revision"),
   freeBytes: count("The free disk space beyond the reserve, on the member that has the least"),

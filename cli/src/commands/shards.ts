@@ -74,7 +74,7 @@ export async function list(session: Session): Promise<void> {
   if (!isSurveyed) return await session.printLine("this store isn't sharded: see docs/sharding.md");
   const shards = status.shards.map((shard) => [
     String(shard.number),
-    shard.available ? shard.phase : session.paint("red", "DOWN"),
+    shard.available ? shard.phase : session.paint("red", shard.rolledBack ? "ROLLED BACK" : "DOWN"),
     shard.leader ?? "-",
     String(shard.members.length),
     ...(shard.available ? usageCells(shard) : UNKNOWN_USAGE),

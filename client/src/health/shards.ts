@@ -38,7 +38,7 @@ export function describeHotspot({ key, shard }: ShardsResponse["hotspots"][numbe
 
 export function findShardProblems({ shards, move, hotspots }: ShardsResponse): readonly Finding[] {
   const down = shards.filter(({ available }) => !available);
-  const outages = down.map(({ number, members }): Finding => {
+  const outages = down.map(({ number, members, rolledBack = false }): Finding => {
     const impacts = [
       number === 0
         ? "Writes and linearizable reads fail on all shards, and no lease expires."
@@ -48,9 +48,11 @@ export function findShardProblems({ shards, move, hotspots }: ShardsResponse): r
     const names = members.map(({ name }) => name).join(", ");
     return {
       severity: "critical",
-      message: `Shard ${number} is unavailable`,
+      message: `Shard ${number} ${rolledBack ? "has lost committed writes" : "is unavailable"}`,
       impact: impacts.join(" "),
-      remedy: `Start a majority of its nodes (${names}), or check the network to their peer ports.`,
+      remedy: rolledBack
+        ? `Put back the latest disks of its nodes (${names}), or recover the shard.`
+        : `Start a majority of its nodes (${names}), or check the network to their peer ports.`,
       runbook: "KVClusterShardUnavailable",
     };
   });

@@ -177,6 +177,7 @@ export {
   toInterval,
 } from "./shard/intervals.ts";
 export {
+  appliedBy,
   KEY_ORDER_SUB,
   lateFinish,
   ledgerOf,
@@ -247,6 +248,7 @@ export type {
   OrderedWrite,
   Part,
   PreparedPart,
+  Progress,
   PutOperation,
   QueuedDecision,
   RangeLimits,

@@ -704,6 +704,14 @@ export interface Participant {
   readonly watermark: number;
   /** The revision of the last decision for that shard, or 0. */
   readonly latest: number;
+  readonly progress: Progress;
+}
+
+/** A revision that a shard has applied. If it's ever below that again, it has lost its data. */
+export interface Progress {
+  /** The shard's cluster at that time. It says nothing about a cluster that replaces that one. */
+  readonly clusterId: string;
+  readonly applied: number;
 }
 
 /** What a leader must know about a prepared part, without reading its row. */
@@ -834,8 +842,13 @@ export interface Reservation {
 export type SequencerStep =
   /** Takes `count` revisions, and results in the last of them. */
   | ({ readonly type: "reserve" } & Reservation)
-  /** Deletes decisions that a shard has applied. */
-  | { readonly type: "confirm"; readonly shard: number; readonly revisions: readonly number[] }
+  /** Records how far a shard has applied, and deletes decisions up to there. */
+  | {
+      readonly type: "confirm";
+      readonly shard: number;
+      readonly revisions: readonly number[];
+      readonly progress: Progress;
+    }
   /** Lets a shard attach keys with these prefixes to leases. Missing leases are skipped. */
   | {
       readonly type: "attach";

@@ -33,7 +33,7 @@ import { LoadMeter } from "./balancing/load.ts";
 import { WritePacer } from "./moves/pacer.ts";
 import { readBatch } from "./moves/read-batch.ts";
 import { LockQueue } from "./ordering/lock-queue.ts";
-import { DECISIONS_MAX, reserve } from "./ordering/sequencer.ts";
+import { DECISIONS_MAX, Sequencer } from "./ordering/sequencer.ts";
 import { type Proposal, Stamper, takesRevision } from "./ordering/stamper.ts";
 import type { QuotaUsage, ShardsOptions } from "./ports.ts";
 import {
@@ -57,6 +57,7 @@ const WRITTEN_MAX = 16;
 
 export class Host implements LocalShard {
   readonly stamper: Stamper;
+  readonly sequencer: Sequencer;
   readonly handlers: Handlers;
   readonly snapshots: OpenSnapshots;
   readonly #options: ShardsOptions;
@@ -70,6 +71,7 @@ export class Host implements LocalShard {
   constructor(options: ShardsOptions, home: () => ShardClient) {
     this.#options = options;
     this.stamper = new Stamper(options, home, () => this.#applied.notify());
+    this.sequencer = new Sequencer(options);
     this.#locks = new LockQueue(options, this.stamper);
     this.#pacer = new WritePacer(options.runtime);
     const port = (): ReplicaPort => options.port(null);
@@ -83,7 +85,7 @@ export class Host implements LocalShard {
         return this.#propose(proposal, deadlineMs);
       },
       prepare: (request, deadlineMs) => this.#prepare(request, deadlineMs),
-      reserve: (request, deadlineMs) => reserve(options, request, deadlineMs),
+      reserve: (request, deadlineMs) => this.sequencer.reserve(request, deadlineMs),
       sync: (_, deadlineMs) => this.#sync(deadlineMs),
       readBarrier: (_, deadlineMs) =>
         port()
@@ -171,6 +173,7 @@ export class Host implements LocalShard {
       sealingKey,
       decidedMove: state.settings.sharding?.decided.move ?? 0,
       isReencrypted: isCompacted || keys.olderKeys.length === 0,
+      isRolledBack: this.stamper.isRolledBack,
       freeBytes: Math.max(0, Math.floor(this.#options.freeBytes())),
       usage: role === "leader" ? this.usage().filter((one) => one.keys > 0) : [],
     };

@@ -15,7 +15,7 @@ import { Coordinator } from "./balancing/coordinator.ts";
 import { Host } from "./host.ts";
 import { Mover } from "./moves/mover.ts";
 import { Participant } from "./ordering/participant.ts";
-import { confirmDecisions, hurryDecisions } from "./ordering/sequencer.ts";
+import { hurryDecisions } from "./ordering/sequencer.ts";
 import type { ShardsOptions } from "./ports.ts";
 import { ShardedLeases } from "./routing/leases.ts";
 import { Reads } from "./routing/reads.ts";
@@ -95,7 +95,7 @@ export class Shards implements Router, OtherShards {
     if (shard === 0) {
       steps.push(() => this.#coordinator.step());
       steps.push(() => this.backups.endOverduePause());
-      steps.push(() => confirmDecisions(this.options, topology.shards));
+      steps.push(() => this.#host.sequencer.confirm(topology.shards));
     } else {
       const participant = new Participant(this.options, topology);
       steps.push(() => participant.expireParts());
@@ -257,9 +257,7 @@ export class Shards implements Router, OtherShards {
 
   /** Brings an idle shard's log up to the store's revision, once a second. */
   async #followClock(): Promise<boolean> {
-    const { state } = this.options.driver().position();
-    if (state.revision !== this.topology.home.position.revision)
-      await this.#host.stamper.logClosed();
+    await this.#host.stamper.logClosed();
     await sleep(this.options.runtime, CLOCK_MS);
     return false;
   }
@@ -275,7 +273,8 @@ export class Shards implements Router, OtherShards {
     }
     if (this.#stopTicks === null) return;
     const role = this.#isLeaving ? "leaderless" : this.#host.role();
-    const milestone = role === "leader" ? milestoneOf(stateOf(own)) : "";
+    const { isRolledBack } = this.#host.stamper;
+    const milestone = role === "leader" ? `${milestoneOf(stateOf(own))} ${isRolledBack}` : "";
     const atMs = this.options.runtime.monotonicMs();
     const last = this.#published;
     const isNews = last?.role !== role || last.milestone !== milestone;

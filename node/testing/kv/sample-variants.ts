@@ -109,7 +109,7 @@ const shardSteps: readonly ShardStep[] = [
     release: { move, size },
     adopt: { move: 1 },
     reserve: { shard: 1, term: 2, count: 3, applied: 4, watermark: 5, replacesTerm: 6 },
-    confirm: { shard: 1, revisions: [2, revision] },
+    confirm: { shard: 1, revisions: [2, revision], progress: { clusterId: "c", applied: 3 } },
     attach: { shard: 1, leases: [{ lease, prefix: "p" }] },
     commit: {
       id: 1,

@@ -14,7 +14,7 @@ import {
   unstamped,
 } from "../../src/kv/index.ts";
 import { toIncarnation, toNodeId } from "../../src/raft/index.ts";
-import { type ReplicaPort, type Runtime, sleep } from "../../src/replica/index.ts";
+import { ReplicaError, type ReplicaPort, type Runtime, sleep } from "../../src/replica/index.ts";
 import type { TaskQueue } from "../../src/service/limits/scheduler.ts";
 import { LocalReplica } from "../../src/service/replica/local-replica.ts";
 import {
@@ -84,22 +84,32 @@ export class MemoryShard {
   readonly shards: Shards;
   /** The kind of each command in this shard's log. */
   readonly log: string[] = [];
+  /** The commands in this shard's log. */
+  readonly commands: Command[] = [];
+  isStopped = false;
   /** Called before each command is applied, which waits for it. */
   onProposal: (command: Command) => unknown = () => undefined;
   accept: ChannelAcceptor = () => assert.fail("the node hasn't started");
 
-  constructor(store: MemoryShards, shard: number) {
+  readonly #append: MemoryReplica["propose"];
+
+  constructor(store: MemoryShards, shard: number, clusterId: string = String(shard).repeat(32)) {
     const { runtime } = store;
-    const [name, clusterId] = [`s${shard}`, String(shard).repeat(32)];
+    const name = `s${shard}`;
     const ids = { id: toNodeId(1), incarnation: toIncarnation(clusterId) };
     const member = { ...ids, name, peerAddress: name, clientAddress: name, role: "voter" } as const;
     this.replica = new MemoryReplica(new MemoryEngine(), member, new Set());
     const append = this.replica.propose.bind(this.replica);
+    this.#append = (command, deadlineMs) => {
+      this.log.push(kindOf(command));
+      this.commands.push(command);
+      return append(command, deadlineMs);
+    };
     this.replica.propose = async (command, deadlineMs) => {
       await sleep(runtime, COMMIT_MS);
       await this.onProposal(command);
-      this.log.push(kindOf(command));
-      const result = await append(command, deadlineMs);
+      if (this.isStopped) throw new ReplicaError("OUTCOME_UNKNOWN", "the node has stopped");
+      const result = await this.#append(command, deadlineMs);
       this.shards.onApplied();
       return result;
     };
@@ -113,7 +123,9 @@ export class MemoryShard {
         },
         connect: async (target, accept) => {
           await sleep(runtime, 0);
-          connect(runtime, [accept, store.at(Number(target.name.slice(1))).accept]);
+          const node = store.at(Number(target.name.slice(1)));
+          if (node.isStopped || node.options.clusterId !== target.clusterId) return "refused";
+          connect(runtime, [accept, node.accept]);
           return null;
         },
       },
@@ -126,23 +138,39 @@ export class MemoryShard {
     };
     this.shards = new Shards(this.options);
   }
+
+  /** Starts the node on the state that these commands leave. */
+  async startWith(commands: readonly Command[]): Promise<void> {
+    for (const command of commands) await this.#append(command, DEADLINE_MS);
+    this.shards.start();
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.shards.stop();
+  }
 }
 
 function connect(runtime: Runtime, ends: readonly [ChannelAcceptor, ChannelAcceptor]): void {
+  let isOpen = true;
   const channelTo = (end: number): Channel => ({
     send: (frame) => {
       const copy = Uint8Array.from(frame);
-      runtime.defer(() => handlers[end]?.onFrame(copy));
+      runtime.defer(() => isOpen && handlers[end]?.onFrame(copy));
     },
     backlogBytes: () => 0,
-    close: () => undefined,
+    close: (reason) => {
+      if (!isOpen) return;
+      isOpen = false;
+      for (const one of handlers) runtime.defer(() => one.onClosed(reason));
+    },
   });
   const handlers: readonly ChannelHandlers[] = ends.map((accept, at) => accept(channelTo(1 - at)));
 }
 
 export class MemoryShards {
   readonly runtime: VirtualRuntime = new VirtualRuntime();
-  readonly nodes: readonly MemoryShard[] = [0, 1, 2].map((shard) => new MemoryShard(this, shard));
+  readonly nodes: MemoryShard[] = [0, 1, 2].map((shard) => new MemoryShard(this, shard));
 
   /** Starts three shards. Shard 1 owns the prefix `1/`, shard 2 `2/`, and shard 0 the rest. */
   static async start(): Promise<MemoryShards> {
@@ -170,6 +198,18 @@ export class MemoryShards {
     return this.nodes[shard] ?? assert.fail(`there's no shard ${shard}`);
   }
 
+  /** Replaces a shard's node with a new one. By default, that has the same log and cluster ID. */
+  async restart(
+    shard: number,
+    commands: readonly Command[] = this.at(shard).commands,
+    clusterId: string = this.at(shard).options.clusterId,
+  ): Promise<void> {
+    this.at(shard).stop();
+    const node = new MemoryShard(this, shard, clusterId);
+    await node.startWith(commands);
+    this.nodes[shard] = node;
+  }
+
   /** Lets the store work until a promise settles. */
   async run<T>(promise: Promise<T>): Promise<T> {
     let isPending = true;
@@ -185,8 +225,8 @@ export class MemoryShards {
     return await promise;
   }
 
-  async until(isReached: () => boolean): Promise<void> {
-    while (!isReached()) await sleep(this.runtime, COMMIT_MS);
+  async until(isReached: () => boolean, everyMs: number = COMMIT_MS): Promise<void> {
+    while (!isReached()) await sleep(this.runtime, everyMs);
   }
 
   /** Moves the keys with a prefix, and waits until their source has deleted them. */

@@ -182,7 +182,8 @@ test("each decision names the previous one of its shard, and stays until it's co
     [start, one],
     [one, two],
   ]);
-  store.home.step({ type: "confirm", shard: 1, revisions: [start, one] });
+  const progress = { clusterId: "1".repeat(32), applied: one };
+  store.home.step({ type: "confirm", shard: 1, revisions: [start, one], progress });
   assert.deepEqual(queued(0), [[one, two]]);
 });
 

@@ -3,7 +3,7 @@
  * that must happen on several shards at one revision (docs/internals/sharding.md).
  */
 import { commonPrefix } from "../shard/intervals.ts";
-import { participantOf } from "../shard/ledger.ts";
+import { appliedBy, participantOf } from "../shard/ledger.ts";
 import type { Decision, HostedLease, Reservation, SequencerStep } from "../types.ts";
 import { type ClusterSettings, type CommandResult, type Revision, toRevision } from "../types.ts";
 import { type Applying, changeParticipants, decide } from "./decisions.ts";
@@ -46,8 +46,15 @@ export function applyReserve(to: Applying, step: Step<"reserve">): CommandResult
   return { type: "settings", revision };
 }
 
-export function applyConfirm({ view, sink }: Applying, step: Step<"confirm">): CommandResult {
-  for (const revision of step.revisions) sink.dequeue(step.shard, revision);
+export function applyConfirm(to: Applying, step: Step<"confirm">): CommandResult {
+  const { view, sink } = to;
+  const { shard, revisions, progress } = step;
+  const { clusterId, applied } = progress;
+  if (view.settings.sharding?.map.shards[shard]?.clusterId !== clusterId)
+    return failed(view, "CONFLICT");
+  for (const revision of revisions) sink.dequeue(shard, revision);
+  if (applied > appliedBy(view.settings, shard, clusterId))
+    changeParticipants(to, new Map([[shard, { progress }]]));
   return { type: "settings", revision: view.revision };
 }
 

@@ -108,7 +108,7 @@ function stateBefore(view: StateView, step: ShardStep): ShardState | null {
 }
 
 function change(context: Context, step: StateStep): Changed {
-  const { state, view } = context;
+  const { state } = context;
   switch (step.type) {
     case "pause":
       return state.shard === 0 && isSharded(state) ? { pausedAt: advancePast(context, 0) } : null;
@@ -129,8 +129,7 @@ function change(context: Context, step: StateStep): Changed {
     case "thaw":
       return state.frozen?.revision === step.revision ? { frozen: null } : null;
     case "cancel":
-      if (step.move <= state.decided.move) return null;
-      return { frozen: null, decided: { move: step.move, until: null, atMs: view.timestampMs } };
+      return cancel(context, step);
     case "release":
       return release(context, step);
     case "adopt":
@@ -273,7 +272,14 @@ function freeze(context: Context, { move }: Step<"freeze">): Changed {
   if (move.id <= state.decided.move || state.frozen !== null || !owns(state, move)) return null;
   const revision = advancePast(context, 0);
   const settledAt = hasLockIn(view, move) ? null : revision;
-  return { frozen: { start: move.start, end: move.end, revision, settledAt } };
+  return { frozen: { start: move.start, end: move.end, move: move.id, revision, settledAt } };
+}
+
+function cancel({ view, state }: Context, { move }: Step<"cancel">): Changed {
+  if (move <= state.decided.move) return null;
+  // Keep the freeze of a later move, because shard 0 would still accept its handover.
+  const frozen = state.frozen !== null && state.frozen.move > move ? state.frozen : null;
+  return { frozen, decided: { move, until: null, atMs: view.timestampMs } };
 }
 
 /**

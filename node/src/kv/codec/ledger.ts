@@ -31,6 +31,7 @@ import type {
   Participant,
   PartSummary,
   PreparedPart,
+  Progress,
   PutOperation,
   QueuedDecision,
   Reservation,
@@ -55,6 +56,7 @@ const leaseUses = list(struct<LeaseUse>({ ...hosted, deletes: u32, isRequired: f
 const deletion = { range: spanFormat };
 const mark = or(markFormat, undefined);
 const vote = { changes: u64, rangeBytes: u32, leases: leaseUses, growth };
+const progress = struct<Progress>({ clusterId: text, applied: u64 });
 const reservation = {
   shard: u8,
   term: u64,
@@ -72,7 +74,7 @@ export const leaseHostsFormat: Format<readonly LeaseHost[]> = list(
 );
 
 export const ledgerFormat: Format<Ledger> = struct({
-  participants: list(struct<Participant>({ term: u64, watermark: u64, latest: u64 })),
+  participants: list(struct<Participant>({ term: u64, watermark: u64, latest: u64, progress })),
   handedOver: u64,
   parts: list(struct<PartSummary>({ id: u64, snapshot: u64, holdMs: u32, bytes: u32, index: u64 })),
 });
@@ -103,7 +105,7 @@ export const shardStepFormat: Format<ShardStep> = union({
   ...ownStepFields,
   ...decisions,
   reserve: reservation,
-  confirm: { shard: u8, revisions: list(u64) },
+  confirm: { shard: u8, revisions: list(u64), progress },
   attach: {
     shard: u8,
     leases: list(struct<{ lease: bigint; prefix: string }>({ lease: big64, prefix: text })),

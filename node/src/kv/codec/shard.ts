@@ -88,7 +88,10 @@ export const shardStateFormat: Format<ShardState> = struct({
   owned: list(struct(tenure)),
   past: list(struct({ ...tenure, move: u64, until: u64, target: u8, purgedAt: or(u64, null) })),
   floor: u64,
-  frozen: or(struct<Frozen>({ ...interval, revision: u64, settledAt: or(u64, null) }), null),
+  frozen: or(
+    struct<Frozen>({ ...interval, move: u64, revision: u64, settledAt: or(u64, null) }),
+    null,
+  ),
   decided: struct({ move: u64, until: or(u64, null), atMs: u64 }),
   incoming: or(
     struct<NonNullable<ShardState["incoming"]>>({

@@ -16,7 +16,12 @@ import type {
 } from "../types.ts";
 
 const NO_LEDGER: Ledger = { participants: [], handedOver: 0, parts: [] };
-const NEW_PARTICIPANT: Participant = { term: 0, watermark: 0, latest: 0 };
+const NEW_PARTICIPANT: Participant = {
+  term: 0,
+  watermark: 0,
+  latest: 0,
+  progress: { clusterId: "", applied: 0 },
+};
 
 export function ledgerOf({ ledger = NO_LEDGER }: ClusterSettings): Ledger {
   return ledger;
@@ -24,6 +29,12 @@ export function ledgerOf({ ledger = NO_LEDGER }: ClusterSettings): Ledger {
 
 export function participantOf(settings: ClusterSettings, shard: number): Participant {
   return ledgerOf(settings).participants[shard] ?? NEW_PARTICIPANT;
+}
+
+/** Returns the revision that shard 0's log records as applied by a shard's cluster, or 0. */
+export function appliedBy(settings: ClusterSettings, shard: number, clusterId: string): number {
+  const { progress } = participantOf(settings, shard);
+  return progress.clusterId === clusterId ? progress.applied : 0;
 }
 
 /** The steps that a shard other than shard 0 can apply in any order with shard 0's decisions. */

@@ -114,6 +114,8 @@ export interface Loss extends Interval {
 
 /** A range that rejects writes during the last step of its move. */
 export interface Frozen extends Interval {
+  /** The ID of the move. A freeze can outlast a move that ended while this shard was down. */
+  readonly move: number;
   /** The revision at which the freeze began. */
   readonly revision: number;
   /** The revision that a complete copy must reach. Null while a prepared part has a lock here. */

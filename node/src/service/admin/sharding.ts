@@ -70,12 +70,13 @@ export class Sharding {
       prefixes: map.prefixes.map(toText),
       balance: map.balances,
       settled: isSettled(map),
-      shards: shards.map(({ number, clusterId, isDown, leader, position }) => ({
+      shards: shards.map(({ number, clusterId, isDown, isRolledBack, leader, position }) => ({
         number,
         clusterId,
         members: map.shards[number]?.members ?? [],
         phase: map.shards[number]?.phase ?? "active",
         available: !isDown,
+        ...(isRolledBack && { rolledBack: true }),
         leader,
         revision: position.revision,
         ...usageIn(surveys[number] ?? { chunks: [], load: [] }, ALL_KEYS),

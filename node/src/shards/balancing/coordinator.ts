@@ -116,27 +116,36 @@ export class Coordinator {
     return null;
   }
 
-  /** Ends a move of keys between shards. If it's canceled, a shard that is down doesn't delay it. */
+  /** Ends a move of keys between shards, if its outcome is final. */
   #finish(map: ShardMap, move: Move): Change {
-    const source = this.#topology.shards[move.from];
-    if (source === undefined) throw new Error(`move ${move.id} has no source`);
-    const { decided, garbage } = stateOf(source);
-    // Shard 0 rejects the handover of a canceled move, and its source ends a freeze by itself.
-    const isAbandoned = source.isDown && map.cancelReason !== "" && !this.#isHandedOver(move);
-    // Otherwise wait until the source has released or kept the range, and deleted any leftovers.
-    const isOver = decided.move === move.id && !garbage.some((one) => one.move === move.id);
-    if (!isOver && !isAbandoned) return null;
+    const outcome = this.#outcomeOf(map, move);
+    if (outcome === null) return null;
     const ended = { move: null, cancelReason: "" };
     this.#movedAtMs = this.#options.runtime.monotonicMs();
-    if (isOver && decided.until !== null) return { ...ended, last: { move, cancelReason: "" } };
+    if (outcome === "finished") return { ...ended, last: { move, cancelReason: "" } };
     const last = { move, cancelReason: map.cancelReason };
     if (move.reason === "manual") return { ...ended, last, goal: laterGoal(map, move) };
     this.#pausedUntilMs = this.#movedAtMs + BACKOFF_MS;
     return { ...ended, last };
   }
 
-  #isHandedOver({ id }: Move): boolean {
-    return ledgerOf(this.#options.driver().position().state.settings).handedOver >= id;
+  /** Returns how a move has ended, or null. A source that is down cleans up when it returns. */
+  #outcomeOf(map: ShardMap, move: Move): "finished" | "canceled" | null {
+    const { shards } = this.#topology;
+    const [source, target] = [shards[move.from], shards[move.to]];
+    if (source === undefined) throw new Error(`move ${move.id} has no source`);
+    const { decided, garbage } = stateOf(source);
+    // Wait until the source has released or kept the range, and deleted any leftovers.
+    if (decided.move === move.id && !garbage.some((one) => one.move === move.id))
+      return decided.until === null ? "canceled" : "finished";
+    if (!source.isDown) return null;
+    // Wait for the adoption, because a target discards its copy of a move that has ended.
+    if (target !== undefined && stateOf(target).adopted === move.id) return "finished";
+    // Only a state that has the cancellation proves that no handover came before it. The map may
+    // be from another shard, and newer than this replica.
+    const { settings } = this.#options.driver().position().state;
+    const isCanceled = settings.sharding?.map.version === map.version && map.cancelReason !== "";
+    return isCanceled && ledgerOf(settings).handedOver < move.id ? "canceled" : null;
   }
 
   async #plan(map: ShardMap): Promise<Change> {
@@ -153,7 +162,8 @@ export class Coordinator {
       return null;
     this.#surveyed = { version: map.version, atMs: nowMs };
     const deadline = topology.deadline(BACKGROUND_MS);
-    const barriers = shards.map((one) => one.readBarrier(deadline).then(() => true, tolerate));
+    // A source that was down claims a range that has moved until it has applied its decisions.
+    const barriers = shards.map((one) => one.sync(deadline).then(() => true, tolerate));
     const isUp = await Promise.all(barriers);
     const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
     const facts = { map, surveys, nowMs: runtime.wallMs() };

@@ -51,7 +51,10 @@ test("a range is handed over only after its locks are gone and the copy has all 
   const cursor = { key: move.end, revision: 8, sub: 0, record: 0, isCaughtUp: true };
   const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
   const steps = [null, 8, 7].map((settledAt) =>
-    nextStep(own, { ...firstShardState(2, map), frozen: { ...move, revision: 5, settledAt } }),
+    nextStep(own, {
+      ...firstShardState(2, map),
+      frozen: { ...move, move: move.id, revision: 5, settledAt },
+    }),
   );
   assert.deepEqual(steps, [undefined, "copy", "handover"]);
 });
@@ -77,6 +80,6 @@ test("the target discards its copy of a move that ended while its source was dow
 test("a range isn't handed over while its source has frozen only a part of it", () => {
   const cursor = { key: move.end, revision: 8, sub: 0, record: 0, isCaughtUp: true };
   const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
-  const frozen = { start: move.start, end: "a/b", revision: 5, settledAt: 5 };
+  const frozen = { start: move.start, end: "a/b", move: move.id - 1, revision: 5, settledAt: 5 };
   assert.equal(nextStep(own, { ...firstShardState(2, map), frozen }), "freeze");
 });

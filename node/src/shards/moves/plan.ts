@@ -58,14 +58,14 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
     const isHandedOver = source?.decided.move === move.id && source.decided.until !== null;
     return isHandedOver ? null : at(own.shard, { type: "discard", move: move.id });
   }
-  // The move was canceled while its source was down.
+  // The move was canceled while its source was down. After a handover, it waits for the adoption.
   if (map.version > move.id && map.move?.id !== move.id)
     return at(own.shard, { type: "discard", move: move.id });
   if (map.cancelReason !== "") return null;
   if (!cursor.isCaughtUp) return { type: "copy", incoming };
   if (!hasStored(source, move)) return { type: "copy", incoming };
-  // A source that was down may still have frozen the range of an earlier move.
-  if (source.frozen?.start !== move.start || source.frozen.end !== move.end)
+  // A source that was down may still have an earlier move's freeze, which can end at any time.
+  if (source.frozen?.move !== move.id)
     return facts.mayFreeze ? at(move.from, { type: "freeze", move }) : { type: "copy", incoming };
   const { revision: frozenAt, settledAt } = source.frozen;
   if (settledAt === null) return null;

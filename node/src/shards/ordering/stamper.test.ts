@@ -12,7 +12,7 @@ import { createRealRuntime } from "../../server/real-runtime.ts";
 import type { ReplicaOptions } from "../ports.ts";
 import type { RequestOf } from "../rpc/calls.ts";
 import { LockQueue } from "./lock-queue.ts";
-import { reserve } from "./sequencer.ts";
+import { Sequencer } from "./sequencer.ts";
 import { Stamper } from "./stamper.ts";
 
 class World {
@@ -32,10 +32,10 @@ class World {
   onConfirm = async (): Promise<void> => undefined;
 
   constructor() {
-    const home = this.#optionsOf(0);
+    const home = new Sequencer(this.#optionsOf(0));
     const call = async (_: string, request: RequestOf<"reserve">) => {
       this.calls.push(request.reservation.count);
-      const response = await reserve(home, request, 1000);
+      const response = await home.reserve(request, 1000);
       await this.onResponse();
       return response;
     };
@@ -231,7 +231,7 @@ test("an expiry of parts applies one that has committed, and makes the commit of
   assert.equal(outcomeOf(await world.write(put("n", "v"))), "put");
 });
 
-test("a replaced leader serves no read, but the leader of a shard that lost its log does", async () => {
+test("a replaced leader serves no read, but the leader of a rebuilt shard with a lower term does", async () => {
   const world = new World();
   world.store.reserve(1, { term: 5 });
   world.onConfirm = () => Promise.reject(new ReplicaError("NO_LEADER", "no quorum responds"));

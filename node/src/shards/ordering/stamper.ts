@@ -24,7 +24,7 @@ import {
   tolerate,
 } from "../../replica/index.ts";
 import type { ReplicaOptions } from "../ports.ts";
-import type { Grant, RequestOf, ResponseOf } from "../rpc/calls.ts";
+import { type Grant, type RequestOf, type ResponseOf, rolledBack } from "../rpc/calls.ts";
 import { BACKGROUND_MS } from "../tasks.ts";
 
 /** Maximum number of requests that wait for shard 0. */
@@ -87,6 +87,8 @@ export class Stamper {
   /** The requests of the call that is in flight. */
   #round: { readonly writes: Write[]; readonly barriers: Waiter<void>[] } | null = null;
   #tenure: Tenure = { term: 0, settled: Promise.resolve(), unknown: 0, proposed: 0 };
+  /** A revision that this shard once applied, and that this node lacked as its confirmed leader. */
+  #lostRevision = 0;
   #isDue = false;
   #isRunning = false;
 
@@ -95,6 +97,11 @@ export class Stamper {
     this.#options = options;
     this.#home = home;
     this.#onClosed = onClosed;
+  }
+
+  /** Whether the shard has lost committed writes, so that shard 0 gives it no revisions. */
+  get isRolledBack(): boolean {
+    return this.#lostRevision > 0 && this.#state().revision < this.#lostRevision;
   }
 
   /**
@@ -137,6 +144,7 @@ export class Stamper {
 
   #admit(): void {
     if (this.#term() === null) throw notLeading();
+    if (this.isRolledBack) throw rolledBack(this.#options.shard);
     if (this.#writes.length + this.#barriers.length >= WAITING_MAX)
       throw new ReplicaError("OVERLOADED", "too many requests wait for a revision");
   }
@@ -205,7 +213,7 @@ export class Stamper {
     }
   }
 
-  /** Calls shard 0. If that knows a later leader, it checks whether there really is one. */
+  /** Calls shard 0. If that knows a later term or revision, it finds out why. */
   async #reserve(wanted: Pick<Reservation, "term" | "count" | "watermark">): Promise<Grant> {
     const { shard, clusterId, runtime } = this.#options;
     const deadline = new Deadline(runtime, BACKGROUND_MS);
@@ -215,6 +223,14 @@ export class Stamper {
       if (response.type === "granted") return response;
       await this.#options.port(null).readBarrier(deadline.leftMs);
       if (this.#term() !== wanted.term) break;
+      // After the barrier, this node has applied all that any member had applied before it.
+      const { revision } = this.#state();
+      if (revision < response.applied) {
+        this.#lostRevision = response.applied;
+        const revisions = { shard, revision, lostRevision: response.applied };
+        this.#options.log.warn(revisions, "this shard has lost committed writes: recover it");
+        throw rolledBack(shard);
+      }
       replacesTerm = response.term;
     }
     throw notLeading();
@@ -279,7 +295,8 @@ export class Stamper {
   }
 
   /**
-   * Writes the store's revision to the log, so that the archive of an idle shard reaches it.
+   * Writes the store's revision to the log, so that the archive of an idle shard reaches it. The
+   * barrier also reports the last writes to shard 0, and detects their loss.
    * @throws as `barrier`
    */
   async logClosed(): Promise<void> {

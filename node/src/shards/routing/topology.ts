@@ -257,7 +257,10 @@ export class Topology {
       if (tenure === undefined || (found !== null && found.since >= tenure.since)) continue;
       found = { start, end: tenure.end < end ? tenure.end : end, shard, since: tenure.since };
     }
-    return found;
+    if (found === null || revision !== LATEST || !found.shard.isDown) return found;
+    // A source that went down during a handover still claims keys that may be moving on.
+    const { since } = found;
+    return this.#tenuresOf(start).some((one) => one.since > since) ? null : found;
   }
 
   /** Lists the revision ranges in which each shard has owned a key, now or in the past. */

@@ -71,6 +71,7 @@ import type {
   ShardPosition,
   StaleLimit,
 } from "../../replica/index.ts";
+import { ReplicaError } from "../../replica/index.ts";
 import type { QuotaUsage, Renewal, RenewalPage } from "../ports.ts";
 
 /** The status that a shard's member regularly sends to all nodes that route requests to it. */
@@ -84,6 +85,8 @@ export interface Report {
   readonly sealingKey: SealingKey | null;
   /** Whether all data that is readable on the member is encrypted with the current key. */
   readonly isReencrypted: boolean;
+  /** Whether the member has found, as the leader, that its shard has lost committed writes. */
+  readonly isRolledBack: boolean;
   readonly freeBytes: number;
   /** The shard's quota usage. Only the leader reports it. */
   readonly usage: readonly QuotaUsage[];
@@ -158,7 +161,7 @@ interface Methods {
   /** Reserves revisions on shard 0. `behind`: the caller's log or term is older than its shard's. */
   reserve: [
     { readonly clusterId: string; readonly reservation: Reservation },
-    Grant | { readonly type: "behind"; readonly term: number },
+    Grant | { readonly type: "behind"; readonly term: number; readonly applied: number },
   ];
   /** Waits for the shard's own acknowledged writes. It doesn't need shard 0. */
   readBarrier: [null, null];
@@ -281,7 +284,7 @@ export const FORMATS: {
     struct({ clusterId: text, reservation: reservationFormat }),
     union({
       granted: { revision: u64, count: u64, decisions: list(queuedDecisionFormat), hasMore: flag },
-      behind: { term: u64 },
+      behind: { term: u64, applied: u64 },
     }),
   ],
   readBarrier: [nothing, nothing],
@@ -416,6 +419,13 @@ export interface Failure {
 /** The error code of a call that had no effect, and may succeed if it's sent again. */
 export const RETRY = "RETRY";
 
+/** Returns the error for every request to a shard that has lost committed writes. */
+export function rolledBack(shard: number): ReplicaError {
+  const why = "it has lost committed writes, as after a restore of older disks";
+  const remedy = 'put its latest disks back, or recover it (see "Get a shard back" in the docs)';
+  return new ReplicaError("SHARD_UNAVAILABLE", `shard ${shard} is unavailable: ${why}: ${remedy}`);
+}
+
 export const failureFormat: Format<Failure> = struct({ code: text, message: text });
 
 const report = struct<Report>({
@@ -426,6 +436,7 @@ const report = struct<Report>({
   announcement: struct({ featureVersion: u8, activeKey: sealingKey, olderKeys: list(text) }),
   sealingKey,
   isReencrypted: flag,
+  isRolledBack: flag,
   freeBytes: u64,
   decidedMove: u64,
   reaches: list(u8),

@@ -27,6 +27,7 @@ import {
   type Report,
   type RequestOf,
   type ResponseOf,
+  rolledBack,
 } from "./calls.ts";
 import { CallError, Link } from "./link.ts";
 
@@ -107,8 +108,14 @@ export class ShardClient {
     return this.#best?.report?.role === "leader" ? this.#best.address.name : null;
   }
 
+  /** Whether the shard's leader has reported that the shard has lost committed writes. */
+  get isRolledBack(): boolean {
+    return this.report?.isRolledBack === true;
+  }
+
   /** Whether calls that need a leader fail at once. During an ordinary election, they wait. */
   get isDown(): boolean {
+    if (this.isRolledBack) return true;
     if (this.#isClosed || this.#leaderlessMs > DOWN_TIMEOUTS * this.#setup.electionTimeoutMs)
       return true;
     const isRemote = this.#options.local === null;
@@ -116,6 +123,7 @@ export class ShardClient {
   }
 
   unavailable(why: string = this.#problem()): ReplicaError {
+    if (this.isRolledBack) return rolledBack(this.number);
     return new ReplicaError("SHARD_UNAVAILABLE", `shard ${this.number} is unavailable: ${why}`);
   }
 
@@ -178,6 +186,8 @@ export class ShardClient {
     deadline: Deadline,
   ): Promise<ResponseOf<M>> {
     const { local } = this.#options;
+    // Even a stale or a historical read would miss writes at the revision that it reports.
+    if (this.isRolledBack) return Promise.reject(this.unavailable());
     if (local === null) return this.callLeader(method, request, deadline);
     if (this.isDown && NEED_LEADER.has(method)) return Promise.reject(this.unavailable());
     if (this.number > 0 && !this.#servesLocally(method))

@@ -1,0 +1,12 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { shardsOf } from "../../testing/shards.ts";
+import { findShardProblems } from "./shards.ts";
+
+test("the advice for a rolled-back shard is to recover it, because its nodes already run", () => {
+  const status = shardsOf({}, 1);
+  const shards = status.shards.map((one) => ({ ...one, rolledBack: !one.available }));
+  const [finding, ...others] = findShardProblems({ ...status, shards });
+  assert.deepEqual([finding?.message, others], ["Shard 1 has lost committed writes", []]);
+  assert.match(finding?.remedy ?? "", /recover the shard/);
+});
