@@ -126,6 +126,7 @@ export class ShardLinks implements ShardNetwork {
           if (type !== "shardCalls") throw new DecodeError(`unexpected frame ${type}`);
           handlers.onFrame(body);
         },
+        onBytes: () => handlers.onBytes?.(),
         onDrain: () => undefined,
         onClosed: (reason, protocolError) => {
           if (protocolError) this.#context.protocolErrors += 1;

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { MemoryShards } from "../../../testing/shards/memory-shards.ts";
 import { type CommandResult, toRevision } from "../../kv/index.ts";
 import { unknownOutcome } from "../../replica/index.ts";
 import type { ChannelAcceptor, ChannelHandlers, ShardsOptions } from "../ports.ts";
@@ -91,4 +92,28 @@ test("a node that sent a proposal to another shard still learns its outcome afte
     assert.ok(error instanceof CallError && error.late !== null);
     assert.deepEqual(await error.late, expected);
   }
+});
+
+test("a link stays open while a large frame arrives slowly, and closes once nothing arrives", async () => {
+  const { options } = new MemoryShards().at(0);
+  const closed: string[] = [];
+  const channel = { send: () => undefined, backlogBytes: () => 0, close: closed.push.bind(closed) };
+  const ends: ChannelHandlers[] = [];
+  const connect = async (_: unknown, accept: ChannelAcceptor) => {
+    ends.push(accept(channel));
+    return null;
+  };
+  const link = new Link(
+    { name: "a", peerAddress: "a:1", clusterId: "" },
+    { ...options, network: { ...options.network, connect } },
+    { onPosition: () => undefined, onStatus: () => undefined },
+  );
+  await nextTurn();
+  for (let ms = 0; ms < 10_000; ms += TICK_MS) {
+    ends[0]?.onBytes?.();
+    link.tick();
+  }
+  assert.equal(closed.length, 0);
+  for (let ms = 0; ms < 3000; ms += TICK_MS) link.tick();
+  assert.match(closed[0] ?? "", /^silent for/);
 });

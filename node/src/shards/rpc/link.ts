@@ -177,6 +177,10 @@ export class Link {
     this.#state = null;
     return {
       onFrame: (frame) => this.#receive(frame),
+      // A large frame can take longer than the limit on silence, and the reports queue behind it.
+      onBytes: () => {
+        this.#silentMs = 0;
+      },
       onClosed: (reason) => {
         this.#channel = null;
         this.#frame = null;
