@@ -63,3 +63,12 @@ test("when watch buffers are full, a greedy client's connection is closed, not t
   for (const connection of waiting) buffers.tryReserve(connection, client, MIB);
   assert.deepEqual([slow.destroyed, greedy[0]?.destroyed], [false, true]);
 });
+
+test("events that were read ahead are bounded, and are dropped at once for those to be sent", () => {
+  const buffers = makeBuffers(() => 0);
+  let drops = 0;
+  const holder = { drop: () => void drops++ };
+  while (buffers.tryReserveAhead(holder, client, MIB)) assert.ok(buffers.bytes <= 20 * MIB);
+  assert.ok(buffers.tryReserve(makeConnection(), client, 2 * MIB));
+  assert.deepEqual([drops, buffers.bytes], [1, 2 * MIB]);
+});

@@ -2,7 +2,7 @@
  * The large watch events that clients haven't read yet. They count against the memory budget. When
  * a watch needs memory and none is free, the connections that have held theirs the longest are
  * closed, unless their clients hold less than that watch's client. Their clients can reconnect and
- * resume after their last event.
+ * resume after their last event. Events that were only read ahead are dropped before that.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemoryBudget, MemoryClient } from "./memory-budget.ts";
@@ -18,6 +18,12 @@ interface Connection {
   destroy(): unknown;
 }
 
+/** Holds events that a watch has read ahead, and can read again. */
+interface ReadAhead {
+  /** Frees the events. */
+  drop(): void;
+}
+
 interface Reservation {
   readonly client: MemoryClient;
   readonly bytes: number;
@@ -29,6 +35,7 @@ export class WatchBuffers {
   readonly #monotonicMs: () => number;
   /** The memory reservation of each connection, oldest first. */
   readonly #reservations = new Map<Connection, Reservation>();
+  readonly #ahead = new Map<ReadAhead, Omit<Reservation, "sinceMs">>();
 
   constructor(budget: MemoryBudget, monotonicMs: () => number = () => performance.now()) {
     this.#budget = budget;
@@ -45,6 +52,12 @@ export class WatchBuffers {
     this.release(connection);
     const nowMs = this.#monotonicMs();
     while (!this.#budget.watches.tryReserve(client, bytes)) {
+      const [oldest] = this.#ahead.keys();
+      if (oldest !== undefined) {
+        this.releaseAhead(oldest);
+        oldest.drop();
+        continue;
+      }
       const stalled = this.#findStalled(client, nowMs);
       if (stalled === null) return false;
       this.release(stalled);
@@ -52,6 +65,19 @@ export class WatchBuffers {
     }
     this.#reservations.set(connection, { client, bytes, sinceMs: nowMs });
     return true;
+  }
+
+  /** Adds to the memory for events that are read ahead, if that much is free. */
+  tryReserveAhead(holder: ReadAhead, client: MemoryClient, bytes: number): boolean {
+    if (!this.#budget.watches.tryReserve(client, bytes)) return false;
+    this.#ahead.set(holder, { client, bytes: bytes + (this.#ahead.get(holder)?.bytes ?? 0) });
+    return true;
+  }
+
+  releaseAhead(holder: ReadAhead): void {
+    const reservation = this.#ahead.get(holder);
+    this.#ahead.delete(holder);
+    if (reservation) this.#budget.watches.release(reservation.client, reservation.bytes);
   }
 
   #findStalled(client: MemoryClient, nowMs: number): Connection | null {

@@ -18,8 +18,8 @@ export interface ChangeOptions {
   readonly events: ReplicaPort["events"];
   /** Reads the record of a changed key, at the change's revision or the one before it. */
   readonly read: (change: Change, revision: Revision) => Promise<GetResult>;
-  /** Finds the record that a delete removed. See deleted-records.ts. */
-  readonly deleted: { find(change: Change): Promise<KvRecord | undefined> };
+  /** Finds the record that a delete removed, unless `read` does. See deleted-records.ts. */
+  readonly deleted?: { find(change: Change): Promise<KvRecord | undefined> };
   readonly sealer: Sealer;
   /** The shards that the events come from, as `ReplicaPort.shards`. */
   readonly shards?: number;
@@ -95,7 +95,7 @@ export class Change {
   /** Returns the key before the change, or null if it didn't exist or was compacted. */
   async previous(): Promise<KeyOfRange | null> {
     if (!this.#hasPrevious) return null;
-    const record = await this.#options.deleted.find(this);
+    const record = await this.#options.deleted?.find(this);
     if (record !== undefined) return this.#withRecord(record);
     const found = await this.#at(toRevision(this.revision - 1));
     return found === "compacted" ? null : found;

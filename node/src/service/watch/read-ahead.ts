@@ -2,18 +2,22 @@
  * Reads the values for a page of watch events from other shards, many in one call. A watch encodes
  * its events one by one, so each value would otherwise take a round trip.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { type Revision, toRevision } from "../../kv/index.ts";
-import { type GetResult, tolerate } from "../../replica/index.ts";
+import type { GetResult } from "../../replica/index.ts";
 import type { Shards } from "../../shards/index.ts";
 import { type Change, toOrder } from "./changes.ts";
+import { DeletedRecords } from "./deleted-records.ts";
 
 const READS_MAX = 128;
-const RETRY_MS = 100;
 const CACHE_BYTES_MAX = 4 * 1024 * 1024;
 /** The heap size of a cached result, excluding its key and value. */
 const RESULT_BYTES = 512;
+
+/** Estimates the memory of a value that was read for a key. */
+export function resultBytes(result: GetResult, key: string): number {
+  return RESULT_BYTES + key.length + (result.type === "found" ? result.record.value.length : 0);
+}
 
 export class ValueReadAhead {
   readonly #reads: Shards["reads"];
@@ -22,12 +26,15 @@ export class ValueReadAhead {
   readonly #loading = new Map<string, Promise<GetResult>>();
   readonly #results = new LRUCache<string, GetResult>({
     maxSize: CACHE_BYTES_MAX,
-    sizeCalculation: (result, name) =>
-      RESULT_BYTES + name.length + (result.type === "found" ? result.record.value.length : 0),
+    sizeCalculation: resultBytes,
   });
+  /** The results that watches have reserved memory for, so that the cache can't evict them. */
+  readonly #pinned = new Map<string, { readonly result: GetResult; watches: number }>();
+  readonly #deleted: DeletedRecords;
 
   constructor(reads: Shards["reads"]) {
     this.#reads = reads;
+    this.#deleted = new DeletedRecords((request) => reads.scanAt(request, request.revision));
   }
 
   /** Announces that a watch is about to read the values of these changes, in order. */
@@ -37,41 +44,23 @@ export class ValueReadAhead {
     for (const change of page) this.#pages.set(change, reference);
   }
 
-  /**
-   * Fetches the first values of a page, so that sending it doesn't wait for a shard. If one is
-   * down, it tries again until that is back, or the watch is closed.
-   * @returns how many changes are ready: whole revisions, and at least the first one
-   */
-  async preload(
-    page: readonly Change[],
-    withPrevious: boolean,
-    isClosed: () => boolean,
-  ): Promise<number> {
-    this.expect(page);
-    let bytes = 0;
-    for (const change of page) {
-      const { type, revision, created } = change;
-      if (bytes > CACHE_BYTES_MAX / 4) {
-        const whole = page.findIndex((one) => one.revision === revision);
-        return whole > 0 ? whole : page.findLastIndex((one) => one.revision === revision) + 1;
-      }
-      const wanted = type === "put" ? [revision] : [];
-      if (withPrevious && !created) wanted.push(toRevision(revision - 1));
-      for (const at of wanted) {
-        let result = await this.read(change, at).catch(tolerate);
-        for (; result === null && !isClosed(); result = await this.read(change, at).catch(tolerate))
-          await sleep(RETRY_MS, undefined, { ref: false });
-        bytes += RESULT_BYTES + (result?.type === "found" ? result.record.value.length : 0);
-        if (result === null) return page.length;
-      }
-    }
-    return page.length;
+  /** Keeps a result of `read` in memory until the returned function is called. */
+  pin({ order }: Change, revision: Revision, result: GetResult): () => void {
+    const name = `${revision} ${order}`;
+    const pinned = this.#pinned.get(name) ?? { result, watches: 0 };
+    this.#pinned.set(name, pinned);
+    pinned.watches += 1;
+    return () => {
+      pinned.watches -= 1;
+      if (pinned.watches === 0) this.#pinned.delete(name);
+    };
   }
 
-  /** Reads a change's key at a revision. See `ChangePorts.read`. */
+  /** Reads a change's key at a revision. See `ChangeOptions.read`. */
   async read(change: Change, revision: Revision): Promise<GetResult> {
     const name = `${revision} ${change.order}`;
-    const known = this.#results.get(name) ?? this.#loading.get(name);
+    const known =
+      this.#pinned.get(name)?.result ?? this.#results.get(name) ?? this.#loading.get(name);
     if (known !== undefined) return await known;
     const loading = this.#load(change, revision).finally(() => this.#loading.delete(name));
     this.#loading.set(name, loading);
@@ -79,6 +68,8 @@ export class ValueReadAhead {
   }
 
   async #load(change: Change, revision: Revision): Promise<GetResult> {
+    const record = revision < change.revision ? await this.#deleted.find(change) : undefined;
+    if (record !== undefined) return { type: "found", record, revision };
     const page = this.#pages.get(change)?.deref() ?? [];
     const next = page.indexOf(change) + 1;
     const back = change.revision - revision;

@@ -12,7 +12,6 @@ import { ApiError } from "../api-error.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 import type { Watch } from "./cursor.ts";
-import { DeletedRecords } from "./deleted-records.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { History } from "./history.ts";
 import type { WatchedRange } from "./range-index.ts";
@@ -34,7 +33,6 @@ interface FeedOptions {
 export class ShardFeeds {
   readonly values: ValueReadAhead;
   readonly #options: FeedOptions;
-  readonly #deleted: DeletedRecords;
   readonly #open = new Map<ShardSet, { readonly dispatcher: Dispatcher; readonly feed: Feed }>();
   /** Watches that still read events from a shard that no longer owns any of their keys. */
   readonly #tooWide = new Set<Watch>();
@@ -44,7 +42,6 @@ export class ShardFeeds {
     const { reads, topology } = options.shards;
     this.#options = options;
     this.values = new ValueReadAhead(reads);
-    this.#deleted = new DeletedRecords((request) => reads.scanAt(request, request.revision));
     topology.listeners.add((moved) => this.#onMoved(moved));
   }
 
@@ -124,7 +121,6 @@ export class ShardFeeds {
       {
         events: (from, bytesMax) => feed.events(from, bytesMax),
         read: (change, revision) => this.values.read(change, revision),
-        deleted: this.#deleted,
         sealer,
         shards: set,
       },
