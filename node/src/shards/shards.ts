@@ -21,12 +21,15 @@ import { ShardedLeases } from "./routing/leases.ts";
 import { Reads } from "./routing/reads.ts";
 import { RoutedReplica, type RoutedRequest } from "./routing/routed-replica.ts";
 import type { Router } from "./routing/spanning-write.ts";
-import { stateOf, Topology } from "./routing/topology.ts";
+import { type ShardSet, stateOf, Topology } from "./routing/topology.ts";
 import { REPORT_MS, type Report } from "./rpc/calls.ts";
 import { ShardServer } from "./rpc/server.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 import { Backups } from "./snapshots/backups.ts";
 import { BACKGROUND_MS, CLOCK_MS, Signal, TICK_MS } from "./tasks.ts";
+
+/** How long a write waits for the quota usage of a shard that has none of its keys. */
+const USAGE_WAIT_MS = 500;
 
 /** Summarizes a shard's progress in range moves. A change is reported to other nodes at once. */
 function milestoneOf(state: ShardState): string {
@@ -50,6 +53,8 @@ export interface UsageRefresh {
    * entry, which follows all of them because no leader appends a write after its deadline.
    */
   readonly flushes: boolean;
+  /** The shards of the write that needs the usage. 0 or undefined means all. */
+  readonly shards: ShardSet | undefined;
   readonly deadlineMs: number;
 }
 
@@ -65,6 +70,8 @@ export class Shards implements Router, OtherShards {
   readonly #coordinator: Coordinator;
   #published: { role: Report["role"]; milestone: string; atMs: number } | null = null;
   readonly #elected = new Signal();
+  /** The shards that still owe the response to an overdue request for their usage. */
+  readonly #lateUsage = new Set<ShardClient>();
   #applied: ShardState | undefined;
   #usage: readonly PrefixUsage[] | null = null;
   #stopTicks: (() => void) | null = null;
@@ -199,10 +206,11 @@ export class Shards implements Router, OtherShards {
   }
 
   /**
-   * Makes `usage` include all acknowledged writes. A shard that is down keeps its last report.
+   * Makes `usage` include all acknowledged writes. A shard that is down keeps its last report, and
+   * so does a slow one that the write doesn't need.
    * @throws ReplicaError as `ReplicaPort.propose`
    */
-  async refreshUsage({ prefixes, flushes, deadlineMs }: UsageRefresh): Promise<void> {
+  async refreshUsage({ prefixes, flushes, shards, deadlineMs }: UsageRefresh): Promise<void> {
     const { topology } = this;
     const deadline = topology.deadline(deadlineMs);
     const flush = { command: { type: "reject", code: "CONFLICT" }, writer: null } as const;
@@ -218,8 +226,29 @@ export class Shards implements Router, OtherShards {
     const holders = prefixes.flatMap((prefix) =>
       topology.membersOf(topology.holders(prefixInterval(toBound(prefix)))),
     );
-    await Promise.all([...new Set(holders)].map(refresh));
+    const waitMs = Math.min(USAGE_WAIT_MS, deadlineMs / 2);
+    await Promise.all(
+      [...new Set(holders)].map((shard) => {
+        if (!shards || shards & (1 << shard.number)) return refresh(shard);
+        if (this.#lateUsage.has(shard)) return null;
+        return this.#awaitUsage(shard, refresh(shard).catch(tolerate), waitMs);
+      }),
+    );
     this.forgetUsage();
+  }
+
+  /** Waits for a shard's usage. If that is late, later writes don't wait until it has arrived. */
+  async #awaitUsage(shard: ShardClient, usage: Promise<unknown>, waitMs: number): Promise<void> {
+    const late = Promise.withResolvers<void>();
+    const cancel = this.options.runtime.after(waitMs, () => {
+      this.#lateUsage.add(shard);
+      late.resolve();
+    });
+    const arrived = usage.finally(() => {
+      cancel();
+      this.#lateUsage.delete(shard);
+    });
+    await Promise.race([arrived, late.promise]);
   }
 
   /** Discards this node's cached usage. Call it when the prefixes with quotas change. */

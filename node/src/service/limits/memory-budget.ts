@@ -17,7 +17,7 @@
 import type { LimitsConfig } from "../../config/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import { Semaphore } from "./semaphore.ts";
+import { Semaphore, ShardSemaphores } from "./semaphore.ts";
 
 /** The client that memory is charged to. null: all clients without any permission together. */
 export type MemoryClient = Pick<Identity, "issuer" | "subject"> | null;
@@ -249,8 +249,8 @@ export class MemoryBudget {
   readonly pages: Semaphore;
   /** Limits concurrent requests that only count keys, which need less memory than list pages. */
   readonly counts: Semaphore;
-  /** Lets only one sorted range read that is too large for memory run at a time. */
-  readonly sorts: Semaphore = new Semaphore(1);
+  /** Lets only one sorted range read that is too large for memory run on a set of shards. */
+  readonly sorts: ShardSemaphores = new ShardSemaphores(1);
   readonly #pageBytes: number;
   readonly #pageShareBytes: number;
   readonly #pools: Pool[] = [];

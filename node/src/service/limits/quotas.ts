@@ -63,7 +63,7 @@ export type Proposal = Command & {
   readonly expectedDeletes?: readonly DeleteOperation[];
 };
 
-type Reader = Pick<ReplicaPort, "getMany">;
+type Reader = Pick<ReplicaPort, "getMany" | "shards">;
 type Operation = PutOperation | DeleteOperation;
 
 /** Cached quota usage is trusted only if the free quota is this many times the write's size. */
@@ -177,7 +177,7 @@ export class Quotas {
           if (isCertain || refreshes >= REFRESHES_MAX) throw this.#exceeded(short);
         }
       } else if (isCurrent) return this.#reserve(stored);
-      await this.#refresh(rules, Math.max(1, endsAtMs - performance.now()));
+      await this.#refresh(rules, reader, Math.max(1, endsAtMs - performance.now()));
     }
   }
 
@@ -213,11 +213,11 @@ export class Quotas {
   }
 
   /** Refreshes the usage, which releases the reservations of the writes that have ended. */
-  async #refresh(rules: readonly Rule[], deadlineMs: number): Promise<void> {
+  async #refresh(rules: readonly Rule[], { shards }: Reader, deadlineMs: number): Promise<void> {
     const before = rules.map((rule) => ({ rule, ended: rule.ended, unknown: rule.unknown }));
     const flushes = rules.some(({ unknown, flushed }) => unknown > flushed);
     const prefixes = rules.map(({ prefix }) => prefix);
-    await this.#store.refresh({ prefixes, flushes, deadlineMs }).catch((error: unknown) => {
+    await this.#store.refresh({ prefixes, flushes, shards, deadlineMs }).catch((error: unknown) => {
       // If the usage refresh has an unknown outcome, report OVERLOADED: nothing was written.
       if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
       throw new ApiError("OVERLOADED", "earlier writes under the same quota are still unfinished");

@@ -109,6 +109,8 @@ export class Semaphore {
 
 /** One semaphore for each set of shards, so that a slow shard delays only its own tasks. */
 export class ShardSemaphores {
+  /** Called when a task has to wait for a slot. */
+  onWait: Semaphore["onWait"] = () => undefined;
   readonly #slots: number;
   readonly #byShards = new Map<number, Semaphore>();
 
@@ -118,9 +120,21 @@ export class ShardSemaphores {
 
   /** Runs a task of the current task owner as soon as its shards have a free slot. */
   run<T>(shards: number, task: () => Promise<T>): Promise<T> {
+    return this.runOn({ client: null, shards }, Number.POSITIVE_INFINITY, task);
+  }
+
+  /** Like `Semaphore.run`, with the slots of a set of shards. */
+  async runOn<T>(use: SlotUse, deadlineMs: number, task: () => Promise<T>): Promise<T> {
+    const { client, shards = 0 } = use;
     const semaphore = this.#byShards.get(shards) ?? new Semaphore(this.#slots);
+    semaphore.onWait = this.onWait;
     this.#byShards.set(shards, semaphore);
-    return semaphore.run(null, Number.POSITIVE_INFINITY, task);
+    try {
+      return await semaphore.run(client, deadlineMs, task);
+    } finally {
+      const isIdle = this.#byShards.get(shards)?.inUse === 0;
+      if (isIdle) this.#byShards.delete(shards);
+    }
   }
 }
 
