@@ -18,6 +18,12 @@ interface AuditorOptions {
   reports(): readonly (ShardReport | null)[];
 }
 
+/** Whether a status reports a listed period, except that its time may end earlier. */
+export function isRoundedDown(reported: RestorablePeriod, listed: RestorablePeriod): boolean {
+  const timeMs = Math.min(reported.to.timeMs, listed.to.timeMs);
+  return isDeepStrictEqual(reported, { from: listed.from, to: { ...listed.to, timeMs } });
+}
+
 export class Auditor {
   readonly #world: Surroundings;
   readonly #options: AuditorOptions;
@@ -116,14 +122,17 @@ export class Auditor {
       )
     )
       return "the leaders";
-    const listed = summarize(store, [store]).periods.at(-1);
-    // A status may round down the end of a period that a gap in another shard's log has cut short.
-    const isRounded = store.catalogs.size > 1 && listed !== store.periods.at(-1);
-    if (isRounded) for (const period of status.periods) this.#checkReported(store, period);
-    const isReported = isRounded || isDeepStrictEqual(listed, status.periods.at(-1));
+    const { periods } = summarize(store, [store]);
+    // The last period has only revisions if a gap in another shard's log has cut it short.
+    const isCutShort = store.catalogs.size > 1 && periods.at(-1) !== store.periods.at(-1);
+    if (isCutShort) for (const period of status.periods) this.#checkReported(store, period);
+    const [listed, reported] = [periods.at(-1), status.periods.at(-1)];
+    const isReported = isCutShort
+      ? reported === undefined || periods.some((one) => isRoundedDown(reported, one))
+      : isDeepStrictEqual(listed, reported);
     return isReported && (listed || store.catalogs.size > 1)
       ? ""
-      : `a report of ${JSON.stringify(listed)}`;
+      : `a report of ${JSON.stringify(periods)} instead of ${JSON.stringify(status.periods)}`;
   }
 
   async #list(): Promise<StoreCatalog | null> {
@@ -167,8 +176,11 @@ export class Auditor {
   /** Restores points of a period that a leader reports as restorable, unless they've expired. */
   #checkReported(store: StoreCatalog, period: RestorablePeriod): void {
     const { includes, compareTo } = this.#world.system.archive;
-    for (let count = 0; count < 8; count += 1) {
-      const target = this.#pick(period);
+    const ends = [period.from, period.to].flatMap(({ revision, timeMs }): RestoreTarget[] => [
+      { type: "revision", revision },
+      { type: "time", timeMs },
+    ]);
+    for (const target of [...ends, ...Array.from({ length: 8 }, () => this.#pick(period))]) {
       if (target.type === "time" && !this.#restores.areClocksRight) continue;
       const isExpired = [...store.catalogs.values()].some(({ markers, fulls, directory }) => {
         const isRemoved = !store.shards.some((one) => one.directory === directory);
