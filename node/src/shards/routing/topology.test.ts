@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryShards } from "../../../testing/shards/memory-shards.ts";
 import { firstShardState, NO_MAP, type ShardState, type Tenure } from "../../kv/index.ts";
-import type { Host } from "../host.ts";
-import type { ShardsOptions } from "../ports.ts";
-import type { ShardClient } from "../rpc/shard-client.ts";
-import { removalFloor, Topology } from "./topology.ts";
+import { ShardClient } from "../rpc/shard-client.ts";
+import { removalFloor } from "./topology.ts";
 
 /** Returns a shard state with this map version. @param clusters one letter for each shard */
 function stateWith(version: number, clusters: string, floor: number): ShardState {
@@ -27,17 +26,17 @@ test("a replica that missed only the addition of a shard can still serve past re
   assert.equal(removalFloor([stateWith(1, "ab", 0), stateWith(2, "abc", 80)]), 0);
 });
 
-test("after a handover, new watches don't need a source that died before it released the range", () => {
+test("after a handover, new watches don't need a source that died before it released the range", (t) => {
   const range = { start: "m", end: "n", restsUntilMs: 0 };
+  const { options, shards } = new MemoryShards().at(0);
   const owning = (number: number, tenure: Tenure) => {
     const state = { ...firstShardState(number, NO_MAP), owned: [tenure] };
-    return {
-      number,
-      isDown: number === 1,
-      position: { index: 1, state },
-    } as unknown as ShardClient;
+    const shard = new ShardClient(options, { number, clusterId: "", local: null, onState() {} });
+    shard.position = { ...shard.position, index: 1, state };
+    t.mock.getter(shard, "isDown", () => number === 1);
+    return shard;
   };
-  const topology = new Topology({ shard: 0 } as ShardsOptions, {} as Host);
+  const { topology } = shards;
   topology.shards = [
     owning(0, { ...range, since: 50, source: 1 }),
     owning(1, { ...range, end: "z", since: 5, source: 0 }),
