@@ -1,7 +1,7 @@
 /**
  * Fetches a watch's next events from other shards before its stream sends them. Nothing can be sent
- * between the parts of a revision, so a stream that waited for a slow shard there would delay all of
- * its watches. What doesn't fit in the memory budget is still read while it's sent.
+ * between the parts of a revision, so a stream that waited for a slow shard there would delay all
+ * of its watches. What doesn't fit in the memory budget is still read while it's sent.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { toRevision } from "../../kv/index.ts";
