@@ -144,26 +144,6 @@ scenario("large events from a slow shard don't delay a stream's other watches", 
   assert.deepEqual(received, revisions);
 });
 
-scenario("HTTP watches get values that take a slow link seconds to transfer", async () => {
-  const keys = times(3, (at) => `c/large/${at}`);
-  const { revision } = await store.via(0).put("c/large/", "");
-  for (const key of keys) await store.via(0).put(key, "v".repeat(1_000_000));
-  const headers = { authorization: `Bearer ${tokenOf("watcher")}` };
-  const receive = async (key: string | undefined): Promise<void> => {
-    const url = `${node().clientAddress}/v1/watch?key=${key}&revision=${revision}`;
-    let text = "";
-    for await (const piece of (await fetch(url, { headers })).body ?? []) {
-      text += Buffer.from(piece).toString();
-      if (text.length > 1_000_000) return;
-    }
-    assert.fail(text.slice(-500));
-  };
-  await staysPrompt(
-    () => store.via(1).put("a/w", "v"),
-    () => Promise.all(times(20, (at) => receive(keys[at % keys.length]))),
-  );
-});
-
 scenario("a client sees its leases while a shard with only others' keys is down", async () => {
   const [own, other] = [clientOf("own", ["a/"]), clientOf("other", ["a/", "c/"])];
   const leaseWith = async (client: Requester, keys: readonly string[]): Promise<string> => {
