@@ -12,12 +12,12 @@
 
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { globSync, mkdtempSync, rmSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
+import { globSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join, relative } from "node:path";
 import { run } from "node:test";
 import { parseArgs } from "node:util";
-import { bundleAnew } from "./bundle.ts";
+import { bundlePrograms, shareCompiledCode } from "./fast-start.ts";
 import {
   isInTier,
   isNamedBy,
@@ -149,27 +149,12 @@ async function runFiles({ paths, suite }: Run): Promise<Outcome> {
   return { suite, durationMs: performance.now() - startedMs, ...results };
 }
 
-/** Bundles the programs that tests start hundreds of times, which cuts startup to a third. */
-async function bundlePrograms(): Promise<void> {
-  for (const workspace of ["node", "cli", "local", "console", "operator"] as const) {
-    await bundleAnew(workspace);
-  }
-  process.env["KVCLUSTER_TEST_BUNDLES"] = "1";
-}
-
 /** Starts a Kubernetes if there is none, and gives it the images of this checkout. */
 function prepareKubernetes(): void {
   const script = join(root, "tests/kubernetes/harness/prepare.ts");
   const { status } = spawnSync(process.execPath, [script], { cwd: root, stdio: "inherit" });
   if (status !== 0)
     throw new UsageError("no Kubernetes for the tests: see tests/kubernetes/e2e/README.md");
-}
-
-/** Caches what Node compiles, for all processes of this run. */
-function shareCompiledCode(): void {
-  const directory = mkdtempSync(join(tmpdir(), "kvcluster-compiled-"));
-  process.env["NODE_COMPILE_CACHE"] = directory;
-  process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
 }
 
 /** Sets the variables that tests/budget.test-kit.ts reads. Returns a line that names the seed. */
@@ -230,7 +215,8 @@ async function main(request: Request): Promise<number> {
   if (seedLine !== null) console.log(seedLine);
   if (request.isWatching) return watch(files);
   shareCompiledCode();
-  if (request.tier !== "check") await bundlePrograms();
+  if (request.tier !== "check")
+    await bundlePrograms(["node", "cli", "local", "console", "operator"]);
   if (files.some((path) => suiteOf(path).lane === "kubernetes")) prepareKubernetes();
   const outcomes = await runAll(planRuns(files), concurrencyOf(request.tier));
   const totals = sumTotals(outcomes);

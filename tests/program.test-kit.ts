@@ -7,12 +7,14 @@ import { join } from "node:path";
 const root = join(import.meta.dirname, "..");
 
 /** Whether the test runner has bundled the programs, which cuts their start time to a third. */
-const isBundled = process.env["KVCLUSTER_TEST_BUNDLES"] !== undefined;
+export function isBundled(): boolean {
+  return process.env["KVCLUSTER_TEST_BUNDLES"] !== undefined;
+}
 
 /** Returns a program's bundle if the test runner built one, and otherwise its source file. */
 export function programOf(source: string): string {
   const bundled = source.replace(/^(\w+)\/src\/(?:.*\/)?(\w[\w-]*)\.ts$/, "$1/dist/$2.js");
-  return join(root, isBundled ? bundled : source);
+  return join(root, isBundled() ? bundled : source);
 }
 
 /** Runs a command in the repository's root, shows its output, and fails unless it exits with 0. */

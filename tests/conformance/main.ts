@@ -6,6 +6,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { bundlePrograms, shareCompiledCode } from "../../scripts/fast-start.ts";
+import { isBundled } from "../program.test-kit.ts";
 import { ciliumSuite, runCiliumTests } from "./cilium.ts";
 import { compareEtcdctl } from "./etcdctl.ts";
 import type { Result } from "./go-tests.ts";
@@ -139,6 +141,12 @@ function lastChapter({ title }: Suite): string {
       ?.trimEnd()
       .concat("\n") ?? ""
   );
+}
+
+// Some tests allow only seconds for several restarts. Nodes that run from their sources need more.
+if (!isBundled()) {
+  shareCompiledCode();
+  await bundlePrograms(["node"]);
 }
 
 const chapters: string[] = [];

@@ -69,7 +69,7 @@ test(
           assert.ok(upgraded !== undefined);
           const useNewCommand = () => cluster.at(upgraded).deleteRange({ prefix: "unused/" });
           await assert.rejects(useNewCommand(), { code: "UPGRADE_PENDING" });
-          await roll(some, shippedProgram, { cluster, load });
+          await roll(some, shippedProgram(), { cluster, load });
           await roll(cluster.nodes, next, { cluster, load });
           await eventually("every node uses the new commands", async () =>
             (await featureVersions(cluster)).every((version) => version === NEXT_VERSION),

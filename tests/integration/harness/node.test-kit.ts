@@ -11,7 +11,7 @@ import { programOf } from "../../program.test-kit.ts";
 import type { PeerTlsFiles } from "./peer-certificates.test-kit.ts";
 import { choosePort } from "./ports.test-kit.ts";
 
-export const shippedProgram: string = programOf("node/src/bin/main.ts");
+export const shippedProgram = (): string => programOf("node/src/bin/main.ts");
 const LOG_TAIL_LINES = 15;
 const LOG_LINE_CHARS = 600;
 
@@ -139,7 +139,10 @@ export class TestNode {
    * Starts the node. @param settings additional settings, for this start only
    * @param program the program of another release, for this start only
    */
-  start(settings: Settings = {}, program: string = this.#options.program ?? shippedProgram): void {
+  start(
+    settings: Settings = {},
+    program: string = this.#options.program ?? shippedProgram(),
+  ): void {
     assert.ok(this.#child === null, `${this.name} runs already`);
     const { configFile } = this;
     const { sections, tuning } = splitTuning(this.#sections(settings));

@@ -66,7 +66,7 @@ export class Site {
     const environment = { NODE_COMPILE_CACHE: join(this.#directory, "compiled") };
     // Fills the compile cache: compiling takes half of a start, and a killed node saves no cache.
     const unusable = ["--config", join(this.#directory, "none")];
-    spawnSync(process.execPath, [program ?? shippedProgram, ...unusable], { env: environment });
+    spawnSync(process.execPath, [program ?? shippedProgram(), ...unusable], { env: environment });
     this.cluster = new TestCluster({
       servesEtcd: true,
       nodes: NAMES.length,
