@@ -26,11 +26,11 @@ import type {
 import { toRevision } from "../types.ts";
 import { applyImport, changesIn, isBlockedByImport } from "./import.ts";
 import { applyCheckpoint, applyGrant, applyLeaseEnd } from "./lease.ts";
-import { isLocked, type Locks } from "./prepared.ts";
-import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
+import { contendsForLease, hasParts, isLocked, type Locks } from "./prepared.ts";
+import { applyBatch, applyDelete, applyDeleteRange, applyPut, isMet } from "./put-delete.ts";
 import { applyShardStep } from "./shard.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
-import { applyTransaction } from "./transaction.ts";
+import { applyTransaction, Plan } from "./transaction.ts";
 
 /**
  * Applies one command and returns its result. A rejection is a `failed` result, not an exception.
@@ -72,9 +72,29 @@ function applyPlain(view: StateView, sink: EffectSink, command: PlainCommand): C
     const locks = locksOfWrite(command);
     const isFenced = locks.written.some((one) => !acceptsWrites(sharding, one));
     if (isFenced) return failed(view, "WRONG_SHARD");
-    if (isLocked(view, locks)) return failed(view, "LOCKED");
+    if (hasParts(view) && mustWait(view, command, locks)) return failed(view, "LOCKED");
   }
   return dispatch(view, sink, command);
+}
+
+/** Whether a write must wait for prepared parts. It may compare locked keys, but not change them. */
+function mustWait(view: StateView, command: Command, locks: Locks): boolean {
+  if (contendsForLease(view, leasedPuts(command))) return true;
+  return isLocked(view, locks) && isLocked(view, { ...locks, written: keysWritten(view, command) });
+}
+
+/** Returns the keys that a command writes, given the outcome of its condition or comparisons. */
+function keysWritten(view: StateView, command: Command): readonly Interval[] {
+  if (command.type === "idempotent") return keysWritten(view, command.command);
+  if (command.type === "put" || command.type === "delete")
+    return isMet(command.condition, view.get(command.key)) ? intervalsOf(command) : [];
+  if (command.type !== "transaction") return merged(intervalsOf(command));
+  const plan = new Plan(view, command);
+  if (typeof plan.add(command) === "string") return [];
+  const spans = plan.writes.map((one) =>
+    one.type === "put" ? { start: one.key, end: null } : one.range,
+  );
+  return merged(spans.map(toInterval));
 }
 
 /** Whether a command retries an already applied write. It succeeds even in a read-only store. */
@@ -196,7 +216,7 @@ export function intervalsOf(command: Command): readonly Interval[] {
   }
 }
 
-/** Returns the locks that a write on one shard needs. It reads its keys only while it's applied. */
+/** Returns the locks that a write on one shard may need. It reads its keys only while it's applied. */
 export function locksOfWrite(command: Command): Locks {
   const mark = command.type === "idempotent" && { mark: command.mark };
   return { written: merged(intervalsOf(command)), read: [], ...mark };

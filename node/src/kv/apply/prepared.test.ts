@@ -13,11 +13,14 @@ import {
   readerOf,
   remove,
 } from "../../../testing/mvcc/state.ts";
+import { putIf, putOf, version } from "../../../testing/shards/commands.ts";
 import { SnapshotImport } from "../../mvcc/snapshot/import.ts";
 import { forceNewCluster } from "../../mvcc/snapshot/restore.ts";
 import { prefixInterval } from "../shard/intervals.ts";
 import { ledgerOf } from "../shard/ledger.ts";
 import { type Command, type Guard, type Part, toRevision } from "../types.ts";
+import { LEASE_KEY_BYTES_MAX } from "./lease.ts";
+import { deletionBytesMax } from "./range-budget.ts";
 
 const LIMITS = { keysMax: 9, bytesMax: 2 ** 20 };
 
@@ -78,6 +81,62 @@ test("a put that keeps its key's value or lease, or counts against a quota, lock
     store.write(1, put("m", "v"));
     store.prepare(1, 7, part);
     assert.equal(outcomeOf(store.write(1, remove("m"))), "LOCKED");
+  }
+});
+
+test("a write may compare a locked key, and waits only if it would change one", () => {
+  const store = new ShardedStore("m");
+  store.prepare(1, 7, creating("m"));
+  const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16), key: "m" };
+  const cases = [
+    [putIf([version("m", "=", 0)], "m"), "LOCKED"],
+    [{ ...putIf([version("m", "=", 1)], "n"), failure: [putOf("m")] }, "LOCKED"],
+    [putIf([version("m", "=", 0)], "n"), "transaction"],
+    [putIf([version("m", "=", 1)], "m"), "transaction"],
+    [{ ...put("m", "v"), condition: { type: "absent" } }, "LOCKED"],
+    [{ ...put("m", "v"), condition: { type: "exists" } }, "CONDITION_FAILED"],
+    [{ type: "idempotent", mark, command: putIf([version("m", "=", 1)], "m") }, "transaction"],
+  ] as const;
+  for (const [command, outcome] of cases)
+    assert.equal(outcomeOf(store.write(1, command as Command)), outcome);
+});
+
+test("parts whose idempotency records belong to a key may all guard that key", () => {
+  const store = new ShardedStore("m");
+  for (const id of [1, 2]) {
+    const mark = { id: new Uint8Array(16).fill(id), fingerprint: new Uint8Array(16), key: "m" };
+    const part = partOf([`n${id}`], { guards: [absent("m")], mark });
+    assert.equal(outcomeOf(store.prepare(1, id, part)), "settings");
+  }
+});
+
+test("no write takes the capacity of a lease that a prepared put needs, even after detaching its key", () => {
+  const store = new ShardedStore("m");
+  store.grant(1n, 1);
+  const name = (at: number): string => `m${at}`.padEnd(60_000, "k");
+  const count = Math.floor(LEASE_KEY_BYTES_MAX / deletionBytesMax(bytes(name(0))));
+  const attach = (at: number) => putOf(name(at), { lease: 1n });
+  const write = (...success: ReturnType<typeof putOf>[]) =>
+    outcomeOf(store.write(1, { ...putIf([]), success }));
+  const prepare = (at: number) =>
+    outcomeOf(store.prepare(1, at, partOf([], { writes: [{ sub: 0, write: attach(at) }] })));
+  assert.equal(write(...Array.from({ length: count }, (_, at) => attach(at))), "transaction");
+  assert.equal(prepare(0), "settings");
+  assert.equal(write(putOf(name(0))), "transaction");
+  assert.deepEqual([write(attach(count)), prepare(count)], ["LOCKED", "LOCKED"]);
+  store.commit(0);
+  assert.equal(write(attach(count)), "LEASE_FULL");
+});
+
+test("a part near a quota doesn't commit after a lease's end has freed the space that it reuses", () => {
+  const growthMax = [{ prefix: bytes("m"), keys: 0, bytes: 0 }];
+  for (const part of [partOf(["m"]), deleting("m", "n")]) {
+    const store = new ShardedStore("m");
+    store.grant(1n, 1);
+    store.write(1, { ...putIf([]), success: [putOf("m", { lease: 1n })] });
+    store.prepare(1, 7, { ...part, growthMax });
+    store.home.apply({ type: "revokeLease", lease: 1n });
+    assert.equal(outcomeOf(store.commit(7)), "CONFLICT");
   }
 });
 

@@ -6,7 +6,14 @@
  * number of them may be prepared for one key. They're applied in the order of their revisions.
  */
 import { acceptsWrites } from "../shard/fence.ts";
-import { keyInterval, merged, overlapsAny, toBound, toInterval } from "../shard/intervals.ts";
+import {
+  keyInterval,
+  merged,
+  overlaps,
+  overlapsAny,
+  toBound,
+  toInterval,
+} from "../shard/intervals.ts";
 import { ledgerOf } from "../shard/ledger.ts";
 import type { Interval } from "../shard/types.ts";
 import type {
@@ -16,13 +23,15 @@ import type {
   ParticipantStep,
   PartSummary,
   PreparedPart,
+  PutOperation,
   TransactionPut,
 } from "../types.ts";
 import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
 import { growsTooMuch, growthOf } from "./growth.ts";
+import { LEASE_KEY_BYTES_MAX } from "./lease.ts";
 import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
-import { NO_RANGE_LIMITS, rowsIn } from "./range-budget.ts";
+import { deletionBytesMax, NO_RANGE_LIMITS, rowsIn } from "./range-budget.ts";
 import { failed, nextRevision, type StateView } from "./state.ts";
 import { Plan } from "./transaction.ts";
 
@@ -46,13 +55,16 @@ function needsRecord({ mustExist, keepsValue, lease }: TransactionPut): boolean 
 /** Returns the keys that a part writes, and those on whose state its checks and its vote rely. */
 export function locksOf({ guards, writes, growthMax, mark }: Part): Locks {
   const written = writes.map(spanOf).map(toInterval);
-  // An idempotency record moves with its key.
-  if (mark?.key !== undefined) written.push(keyInterval(mark.key));
   const dependent = writes.filter(
     ({ write }) => write.type === "delete" || needsRecord(write) || growthMax !== undefined,
   );
   const read = [...guards.map(({ comparison }) => comparison.range), ...dependent.map(spanOf)];
   return { written: merged(written), read: merged(read.map(toInterval)), ...(mark && { mark }) };
+}
+
+/** Returns the keys that a part's shard must keep. An idempotency record moves with its key. */
+function keysOf({ written, read, mark }: Locks): readonly Interval[] {
+  return [...written, ...read, ...(mark?.key === undefined ? [] : [keyInterval(mark.key)])];
 }
 
 /** Whether one side writes a key that the other has read, or both have one idempotency key. */
@@ -75,18 +87,50 @@ export function hasRoomForPart(
   return parts.length === 0 || (parts.length < PARTS_MAX && totalBytes <= PARTS_BYTES_MAX);
 }
 
+export function hasParts(view: StateView): boolean {
+  return ledgerOf(view.settings).parts.length > 0;
+}
+
 /** Whether a write must wait for a prepared part. */
 export function isLocked(view: StateView, locks: Locks): boolean {
-  if (ledgerOf(view.settings).parts.length === 0) return false;
   return view.parts().some((part) => excludes(locks, part));
 }
 
-/** Whether a prepared part reads or writes a key of this range. */
+/** Whether a prepared part uses a key of this range. */
 export function hasLockIn(view: StateView, range: Interval): boolean {
-  if (ledgerOf(view.settings).parts.length === 0) return false;
-  return view
-    .parts()
-    .some((one) => overlapsAny(one.written, range) || overlapsAny(one.read, range));
+  if (!hasParts(view)) return false;
+  return view.parts().some((part) => keysOf(part).some((keys) => overlaps(keys, range)));
+}
+
+type Attaching = Pick<PutOperation, "key" | "lease">;
+
+function putsOf(writes: Writes): readonly Attaching[] {
+  return writes.flatMap(({ write }) => (write.type === "put" ? write : []));
+}
+
+/**
+ * Whether puts must wait, because prepared parts may need the rest of a lease's capacity. A key that
+ * already has the lease counts too, since another write may detach it before its part is applied.
+ */
+export function contendsForLease(view: StateView, puts: readonly Attaching[]): boolean {
+  // A part's size is more than the capacity that it needs, which usually spares reading its puts.
+  const heldBytesMax = ledgerOf(view.settings).parts.reduce((sum, { bytes }) => sum + bytes, 0);
+  let held: ReadonlyMap<bigint, number> | undefined;
+  for (const [lease, bytes] of bytesByLease(puts)) {
+    const freeBytes = LEASE_KEY_BYTES_MAX - (view.lease(lease)?.keyBytes ?? 0) - bytes;
+    if (freeBytes >= heldBytesMax) continue;
+    held ??= bytesByLease(view.parts().flatMap(({ writes }) => putsOf(writes)));
+    if ((held.get(lease) ?? 0) > Math.max(0, freeBytes)) return true;
+  }
+  return false;
+}
+
+function bytesByLease(puts: readonly Attaching[]): ReadonlyMap<bigint, number> {
+  const sums = new Map<bigint, number>();
+  for (const { key, lease } of puts) {
+    if (typeof lease === "bigint") sums.set(lease, (sums.get(lease) ?? 0) + deletionBytesMax(key));
+  }
+  return sums;
 }
 
 /** Runs all checks of a part. @returns the changes that it makes, or its result if it makes none */
@@ -96,7 +140,7 @@ export function checkPart(
 ): CommandResult | Pick<PreparedPart, "writes" | "changes" | "rangeBytes" | keyof Locks> {
   const { sharding } = view.settings;
   const locks = locksOf(part);
-  const keys = merged([...locks.written, ...locks.read]);
+  const keys = merged(keysOf(locks));
   if (sharding === undefined || !keys.every((one) => acceptsWrites(sharding, one)))
     return failed(view, "WRONG_SHARD");
   const record = part.mark === undefined ? null : view.recordOf(part.mark);
@@ -141,7 +185,7 @@ export function applyWrites({ view, sink }: Applying, writes: Writes): void {
 }
 
 /** Lists the leases whose end, before the part is applied, would change its checks or its count. */
-function leasesUsed(view: StateView, { guards, writes }: Part): readonly LeaseUse[] {
+function leasesUsed(view: StateView, { guards, writes, growthMax }: Part): readonly LeaseUse[] {
   const uses = new Map<bigint, { -readonly [Name in keyof LeaseUse]: LeaseUse[Name] }>();
   const use = (lease: bigint, isDeleted: boolean): void => {
     if (lease === NO_LEASE) return;
@@ -155,11 +199,14 @@ function leasesUsed(view: StateView, { guards, writes }: Part): readonly LeaseUs
     for (const { record } of rowsIn(view, span)) use(record.lease, isDeleted);
   };
   for (const { comparison } of guards) useKeys(comparison.range, false);
+  // A part's growth leaves out the keys that it replaces or deletes, so it relies on all of them.
+  const countsGrowth = growthMax !== undefined;
   for (const { write } of writes) {
-    if (write.type === "delete") useKeys(write.range, true);
+    if (write.type === "delete") useKeys(write.range, !countsGrowth);
     else {
       if (typeof write.lease === "bigint") use(write.lease, false);
-      if (write.mustExist || write.keepsValue) useKeys({ start: write.key, end: null }, false);
+      if (write.mustExist || write.keepsValue || countsGrowth)
+        useKeys({ start: write.key, end: null }, false);
     }
   }
   return [...uses.values()];
@@ -181,8 +228,8 @@ export function applyPrepare(to: Applying, step: Step<"prepare">): CommandResult
   const { parts } = ledgerOf(view.settings);
   const prepared = { type: "settings", revision: view.revision } as const;
   if (parts.some((one) => one.id === id)) return prepared;
-  const locks = locksOf(part);
-  if (view.parts().some((other) => excludes(locks, other))) return failed(view, "LOCKED");
+  if (isLocked(view, locksOf(part)) || contendsForLease(view, putsOf(part.writes)))
+    return failed(view, "LOCKED");
   const checked = checkPart(view, part);
   if ("type" in checked) return checked;
   const bytes = partBytes({ guards: part.guards, writes: checked.writes });

@@ -120,7 +120,7 @@ export function putsRejection(
   return isSealed ? leaseRejection(view, operations) : "SEALING_KEY_REPLACED";
 }
 
-function isMet(condition: Condition, current: RecordMetadata | undefined): boolean {
+export function isMet(condition: Condition, current: RecordMetadata | undefined): boolean {
   switch (condition.type) {
     case "none":
       return true;
