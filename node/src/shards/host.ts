@@ -225,6 +225,8 @@ export class Host implements LocalShard {
 
   #propose(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
     const { command, writer } = proposal;
+    if (command.type === "shard" && command.step.type === "abort")
+      this.#locks.abort(command.step.id);
     const isOrdered = this.#isParticipant() && takesRevision(command);
     if (isOrdered) return this.#locks.propose(proposal, deadlineMs);
     return this.#options.port(writer).propose(command, deadlineMs);

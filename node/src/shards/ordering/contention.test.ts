@@ -5,7 +5,7 @@ import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
 import { put } from "../../../testing/mvcc/state.ts";
 import { deleteRange, putIf, putOf, version } from "../../../testing/shards/commands.ts";
 import { kindOf, MemoryShards } from "../../../testing/shards/memory-shards.ts";
-import type { Command } from "../../kv/index.ts";
+import type { Command, CommandResult } from "../../kv/index.ts";
 import { codeOf, sleep } from "../../replica/index.ts";
 
 function times<T>(length: number, start: (client: number) => Promise<T>): Promise<readonly T[]> {
@@ -105,4 +105,54 @@ test("a write that waits long for one shard's lock holds none on another, where 
   const writes = times(25, (client) => store.write(update(`1/${client}`, "2/a"), 2000));
   assert.deepEqual(new Set((await store.run(writes)).map(outcomeOf)), new Set(["transaction"]));
   assert.equal(countOf(store.at(1).log, "expire"), 0);
+});
+
+/** Starts a store whose commits are so slow that it can't give 60 writes a lock within 400 ms. */
+async function startSlow(): Promise<MemoryShards> {
+  const store = await MemoryShards.start();
+  store.at(0).onProposal = (one) => kindOf(one) === "commit" && sleep(store.runtime, 20);
+  return store;
+}
+
+function verdictOf(result: CommandResult): string {
+  return result.type === "transaction" ? `succeeded=${result.succeeded}` : outcomeOf(result);
+}
+
+test("the losers of a compare-and-swap don't wait in turn for a lock on another shard", async () => {
+  for (const key of ["a", "2/a"]) {
+    const store = await startSlow();
+    const swap = putIf([version(key, "=", 0), version("1/a", "<", 99)], key, "1/a");
+    const results = await store.run(times(60, () => store.write(swap, 400).then(verdictOf)));
+    const counts = ["succeeded=true", "succeeded=false"].map((one) => countOf(results, one));
+    assert.deepEqual(counts, [1, 59]);
+  }
+});
+
+test("a comparison that becomes false in a long queue is reported, instead of the lock", async () => {
+  const store = await startSlow();
+  const queue = times(30, () => store.write(update("1/a", "a"), 2000));
+  const isNew = (operand: number) => [version("1/a", "<", operand)];
+  // Some of these become false early, and others only shortly before their patience ends.
+  const swaps = [2, 10].flatMap((at) => [putIf(isNew(at), "1/a", "a"), putIf(isNew(at), "1/a")]);
+  await store.run(sleep(store.runtime, 15));
+  const results = Promise.all(swaps.map((swap) => store.write(swap, 400).then(verdictOf)));
+  assert.deepEqual(await store.run(results), Array(4).fill("succeeded=false"));
+  await store.run(queue);
+});
+
+test("a write never commits after it has aborted a part, even if its comparisons hold again", async () => {
+  const store = await MemoryShards.start();
+  const { runtime } = store;
+  const isAborted = () => store.at(1).log.includes("abort");
+  const released = Promise.withResolvers<void>();
+  store.at(2).onProposal = (one) => kindOf(one) === "prepare" && released.promise;
+  const write = store.write(putIf([version("a", "=", 0)], "1/a", "2/a"));
+  await store.run(sleep(runtime, 10));
+  await store.run(store.write(put("a", "v")));
+  await store.run(store.until(isAborted));
+  await store.run(store.write(deleteRange("a", "b")));
+  released.resolve();
+  assert.equal(verdictOf(await store.run(write)), "succeeded=true");
+  const versions = Promise.all(["1/a", "2/a"].map((key) => store.versionOf(key)));
+  assert.deepEqual(await store.run(versions), [1, 1]);
 });

@@ -39,6 +39,8 @@ interface Claim extends Locks {
 interface Waiter {
   readonly claim: Claim;
   readonly patience: Deadline;
+  /** Whether its coordinator has aborted the part. */
+  isAborted: boolean;
   /** Set while it asks for its turn. Unless it `waits`, the next check responds in any case. */
   turn: { readonly waits: boolean; resolve(isGranted: boolean): void } | null;
   isProposed: boolean;
@@ -80,7 +82,14 @@ export class LockQueue {
       throw new ReplicaError("OVERLOADED", "too many writes wait for a lock");
     const claim = claimOf(proposal.command);
     const patience = new Deadline(runtime, PATIENCE * deadline.leftMs);
-    const waiter: Waiter = { claim, patience, turn: null, isProposed: false, version: null };
+    const waiter: Waiter = {
+      claim,
+      patience,
+      isAborted: false,
+      turn: null,
+      isProposed: false,
+      version: null,
+    };
     this.#waiters.add(waiter);
     try {
       let isGranted = await this.#ask(waiter, false);
@@ -94,12 +103,20 @@ export class LockQueue {
         this.#hasGuardFailed ||= claim.hasGuards && hasFailed(result, "CONFLICT");
         if (!hasFailed(result, "LOCKED")) return result;
       }
+      // A write's condition may have become false while it waited, and then it needs no lock.
+      if (claim.id === null) return await this.#stamper.propose(proposal, deadline.leftMs);
       const { revision } = this.#options.driver().position().state;
       return { type: "failed", code: "LOCKED", revision, current: toRevision(0) };
     } finally {
       this.#waiters.delete(waiter);
       this.tick();
     }
+  }
+
+  /** Ends the wait of a part that its coordinator no longer needs. */
+  abort(id: number): void {
+    for (const waiter of this.#waiters) waiter.isAborted ||= waiter.claim.id === id;
+    this.tick();
   }
 
   /** Checks the waiters if the locks have changed. Call it after each applied batch. */
@@ -166,7 +183,7 @@ export class LockQueue {
       const { claim, turn } = waiter;
       const isFutile = waiter.version === version && held.length > 0;
       const isFree = !waiter.isProposed && earlier.admits(claim) && !isFutile;
-      const isLate = waiter.patience.hasPassed;
+      const isLate = waiter.isAborted || waiter.patience.hasPassed;
       if (turn !== null && (isFree || isDeposed || isLate || !turn.waits)) {
         // A deposed leader's proposal fails with NO_LEADER, so the router tries the new one.
         waiter.isProposed = (isFree || isDeposed) && !isLate;

@@ -55,7 +55,10 @@ function routerOf(store: ShardedStore, afterRead: () => void): Router {
   };
   const { revision } = store.home;
   return {
-    options: { runtime: { monotonicMs: () => 0, random: () => 0.5 }, electionTimeoutMs: 700 },
+    options: {
+      runtime: { after: () => () => undefined, monotonicMs: () => 0, random: () => 0.5 },
+      electionTimeoutMs: 700,
+    },
     topology: { shards, home: shards[0], revision, route },
     reads: { snapshotOf: () => revision, scanAt },
     leases: { attach: () => 0 },

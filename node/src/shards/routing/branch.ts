@@ -39,6 +39,8 @@ export type SpanningCommand = Extract<
 export interface Branch extends RangeLimits {
   /** How much of `keysMax` the comparisons have used. */
   readonly comparedKeys: number;
+  /** Whether the comparisons held, for the transaction and each nested one that it has reached. */
+  readonly path: readonly boolean[];
   readonly guards: readonly Guard[];
   readonly writes: readonly OrderedWrite["write"][];
   /** The write's result, without its revision and its deleted keys. */
@@ -88,9 +90,10 @@ export async function chooseBranch(
   // A batch deletes only single keys, which the size of its request bounds.
   const { keysMax, bytesMax } = command.type === "batch" ? NO_RANGE_LIMITS : command;
   const chooser = new Chooser(snapshot, { keysMax, bytesMax });
-  const { guards, writes } = chooser;
+  const { path, guards, writes } = chooser;
   const branchOf = (result: CommandResult): Branch => {
-    return { keysMax, bytesMax, comparedKeys: chooser.comparedKeys, guards, writes, result };
+    const { comparedKeys } = chooser;
+    return { keysMax, bytesMax, comparedKeys, path, guards, writes, result };
   };
   const revision = NO_REVISION;
   try {
@@ -123,6 +126,7 @@ export async function chooseBranch(
 
 /** Follows the rules of `Plan` in kv/apply/transaction.ts, with reads of other shards. */
 class Chooser {
+  readonly path: boolean[] = [];
   readonly guards: Guard[] = [];
   readonly writes: OrderedWrite["write"][] = [];
   comparedKeys = 0;
@@ -138,6 +142,7 @@ class Chooser {
 
   async add({ comparisons, success, failure }: Transaction): Promise<boolean> {
     const succeeded = await this.#allHold(comparisons);
+    this.path.push(succeeded);
     for (const one of succeeded ? success : failure) {
       if (one.type === "transaction") await this.add(one);
       else if (one.type === "reject") throw new Rejected(one.code);

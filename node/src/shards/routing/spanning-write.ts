@@ -16,6 +16,7 @@ import {
   type KeySpan,
   keyInterval,
   type Part,
+  type Revision,
   type ShardStep,
   toInterval,
   toRevision,
@@ -41,6 +42,8 @@ import type { Piece, Topology } from "./topology.ts";
 /** How often the time that a part may stay prepared doubles, for writes that take that long. */
 const HOLD_DOUBLINGS_MAX = 5;
 const BACKOFF_MS_MAX = 50;
+/** When a write that waits for locks first evaluates its comparisons again. The time then doubles. */
+const RECHECK_MS = 50;
 /** A part's failures that other writes cause. A missing key still existed at the snapshot. */
 const CONFLICTS: readonly CommandFailure[] = ["CONFLICT", "LOCKED", "KEY_NOT_FOUND"];
 /** The failures that aren't stored under an idempotency key, so that a retry can succeed. */
@@ -68,6 +71,13 @@ type Prepared = { readonly shard: ShardClient } & (
   | { readonly result: CommandResult }
 );
 
+interface Attempt {
+  readonly id: number;
+  readonly snapshot: number;
+  /** Set before its parts are aborted while it still waits for votes. It must then never commit. */
+  isAborted: boolean;
+}
+
 export class SpanningWrite {
   readonly #router: Router;
   readonly #request: SpanningRequest;
@@ -93,12 +103,9 @@ export class SpanningWrite {
    * @throws ReplicaError OUTCOME_UNKNOWN only if the commit may have happened
    */
   async attempt(decide: (command: Command) => Promise<Outcome>): Promise<Outcome> {
-    const { command, mark } = this.#request;
-    const { topology, reads } = this.#router;
-    const revision = toRevision(await this.#snapshot());
-    const compactRevision = Math.max(...topology.shards.map((one) => one.position.compactRevision));
-    const route = (range: KeySpan) => this.#route(toInterval(range));
-    const branch = await chooseBranch(command, { revision, compactRevision, reads, route });
+    const { mark } = this.#request;
+    const { topology } = this.#router;
+    const { branch, revision } = await this.#choose();
     let outcome: Outcome;
     if (typeof branch === "string") outcome = this.#failure(branch, revision);
     else if (branch.result.type === "transaction" && branch.writes.length === 0) {
@@ -110,10 +117,55 @@ export class SpanningWrite {
     if (outcome?.result.type !== "failed") return outcome;
     const { code } = outcome.result;
     if (code === "WRONG_SHARD") return null;
+    if (code === "LOCKED" && typeof branch !== "string" && (await this.#isOutdated(branch)))
+      return null;
     const isFinal = mark !== undefined && !TRANSIENT.includes(code) && !isRetriedByProposer(code);
     if (isFinal) return await decide({ type: "reject", code });
     // A shard that rejects its part reports its own revision, which may be far behind.
     return this.#failure(code, Math.max(revision, outcome.result.revision));
+  }
+
+  async #choose(): Promise<{ branch: Branch | CommandFailure; revision: Revision }> {
+    const { topology, reads } = this.#router;
+    const revision = toRevision(await this.#snapshot());
+    const compactRevision = Math.max(...topology.shards.map((one) => one.position.compactRevision));
+    const route = (range: KeySpan) => this.#route(toInterval(range));
+    const snapshot = { revision, compactRevision, reads, route };
+    return { branch: await chooseBranch(this.#request.command, snapshot), revision };
+  }
+
+  /** Whether the comparisons are known to have another outcome by now. */
+  async #isOutdated({ guards, path }: Branch): Promise<boolean> {
+    const now = guards.length === 0 ? null : await this.#choose().catch(tolerate);
+    if (now === null) return false;
+    return typeof now.branch === "string" || now.branch.path.join() !== path.join();
+  }
+
+  /**
+   * Aborts an attempt once its branch is outdated. Otherwise each loser of a compare-and-swap would
+   * wait for its locks only to fail. @returns a function that stops the checks
+   */
+  #abortIfOutdated(attempt: Attempt, branch: Branch): () => void {
+    const { runtime } = this.#router.options;
+    let isStopped = false;
+    const check = async (waitMs: number): Promise<void> => {
+      const isOutdated = await this.#isOutdated(branch);
+      if (isStopped) return;
+      attempt.isAborted = isOutdated;
+      if (isOutdated) this.#abort(attempt);
+      else cancel = checkAfter(2 * waitMs);
+    };
+    const checkAfter = (waitMs: number): (() => void) =>
+      runtime.after(waitMs, () => void check(waitMs).catch((error: Error) => runtime.fatal(error)));
+    let cancel = checkAfter(RECHECK_MS);
+    return () => {
+      isStopped = true;
+      cancel();
+    };
+  }
+
+  #abort({ id }: Attempt): void {
+    for (const shard of this.#asked) shard.step({ type: "abort", id }).catch(tolerate);
   }
 
   /** Returns the revision at which the comparisons are evaluated. */
@@ -168,11 +220,14 @@ export class SpanningWrite {
     const others = [...parts].filter(([{ number }]) => number > 0);
     for (const [shard] of others) if (shard.isDown) throw shard.unavailable();
     const id = Math.floor(runtime.random() * 2 ** 52);
+    const attempt: Attempt = { id, snapshot, isAborted: false };
     const waitsFrom = others.length === 1 ? 0 : this.#blockedAt;
     [this.#asked, this.#votedAtMs] = [new Set(), null];
     let mayHaveCommitted = false;
     try {
-      const prepared = await this.#prepareAll(others, { id, snapshot }, waitsFrom);
+      const stop = branch.guards.length > 0 ? this.#abortIfOutdated(attempt, branch) : null;
+      const prepared = await this.#prepareAll(others, attempt, waitsFrom).finally(stop);
+      if (attempt.isAborted) return null;
       // Report a stored result first, since an earlier attempt's changes can make the others fail.
       const ended = prepared.filter((one) => "result" in one);
       let outcome = ended.find(({ result }) => result.type === "repeated") ?? ended[0];
@@ -196,8 +251,7 @@ export class SpanningWrite {
       mayHaveCommitted = codeOf(error) === "OUTCOME_UNKNOWN";
       throw error;
     } finally {
-      if (!mayHaveCommitted)
-        for (const shard of this.#asked) shard.step({ type: "abort", id }).catch(tolerate);
+      if (!mayHaveCommitted) this.#abort(attempt);
     }
   }
 
@@ -249,17 +303,18 @@ export class SpanningWrite {
    */
   async #prepareAll(
     parts: readonly (readonly [ShardClient, Part])[],
-    attempt: { readonly id: number; readonly snapshot: number },
+    attempt: Attempt,
     waitsFrom: number,
   ): Promise<readonly Prepared[]> {
     const { writer, deadline } = this.#request;
+    const { id, snapshot } = attempt;
     const asked = this.#asked;
     const prepare = async ([shard, part]: readonly [ShardClient, Part]): Promise<Prepared> => {
       const puts = leasedPutsOf(part.writes.map(({ write }) => write));
       // A part has no stamp, so the shard must apply the decision to host its leases first.
       if (puts.length > 0)
         await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
-      const step = { type: "prepare", ...attempt, holdMs: this.#holdMs, part } as const;
+      const step = { type: "prepare", id, snapshot, holdMs: this.#holdMs, part } as const;
       const command = { type: "shard", step } as const;
       const waits = shard.number >= waitsFrom;
       asked.add(shard);
@@ -275,7 +330,7 @@ export class SpanningWrite {
     for (const one of parts.filter(([{ number }]) => number >= waitsFrom)) {
       const outcome = await prepare(one);
       prepared.push(outcome);
-      if ("result" in outcome) return prepared;
+      if ("result" in outcome || attempt.isAborted) return prepared;
     }
     const others = parts.filter(([{ number }]) => number < waitsFrom);
     return prepared.concat(await Promise.all(others.map(prepare)));
