@@ -72,7 +72,8 @@ class Store {
   async inflict(fault: string, member: number): Promise<void> {
     const clusters = this.#clusters;
     const own = clusters.flatMap(({ nodes }) => nodes[member] ?? []);
-    if (fault === "stop") await Promise.all(own.map((node) => node.terminate()));
+    // In etcd's test framework, `Stop` is a hard stop: it doesn't wait for clients or hand over.
+    if (fault === "stop") await Promise.all(own.map((node) => node.kill()));
     else if (fault === "restart") await Promise.all(clusters.map((one) => restart(one, member)));
     else if (fault === "elect") await Promise.all(clusters.map((one) => one.leader()));
     else if (fault === "isolate") this.#isolate(own);
