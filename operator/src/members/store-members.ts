@@ -1,7 +1,7 @@
 /** Implements `MembersPort` over HTTP, by querying a store's nodes at their pods' addresses. */
 
 import type { KVCluster, NodeView, StoreAction } from "../model/index.ts";
-import { hasSharding, memberAddresses } from "../model/index.ts";
+import { hasSharding, isShard, memberAddresses } from "../model/index.ts";
 import type {
   ClusterKey,
   MembersPort,
@@ -45,7 +45,7 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
     // Query the backup status if backups are on, or if old encryption keys are to be deleted.
     const withBackup =
       shardOf === undefined && (backup ?? encryption.deleteOldKeysAfter) !== undefined;
-    const options = { withShards: hasSharding(cluster), withBackup };
+    const options = { withShards: hasSharding(cluster) || isShard(cluster), withBackup };
     return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client, options)));
   }
 

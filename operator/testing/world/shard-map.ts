@@ -42,6 +42,8 @@ export class SimShardMap {
   unreliability = 0;
   /** If true, no shard has enough disk space to take over a key range from another. */
   isFull = false;
+  /** The ID of a cluster that has lost committed writes. */
+  rolledBackId: string | null = null;
   #previous: MapState = NO_MAP;
   #delayed: { readonly request: ShardingRequest; readonly at: number }[] = [];
   readonly #home: World;
@@ -78,7 +80,7 @@ export class SimShardMap {
     this.#change({ shards, prefixes: ["users/"] });
   }
 
-  /** Simulates `GET /v1/shards` on shard 0's leader. @param isSetUp whether sharding is on */
+  /** Simulates `GET /v1/shards` on a leader. @param isSetUp whether sharding is on */
   respond(isSetUp: boolean): ShardsResponse {
     const { random, store } = this.#home;
     const isStale = random.chance(this.unreliability);
@@ -93,6 +95,7 @@ export class SimShardMap {
       shards: entries.map(({ emptySince: _, ...entry }, number) => ({
         ...{ ...entry, ...usage, number, leader: null, revision: 1, freeBytes: 1 },
         available: this.#isUp(number),
+        ...(entry.clusterId === this.rolledBackId && { available: false, rolledBack: true }),
       })),
       ranges: entries.flatMap(({ emptySince }, shard) =>
         emptySince === null ? { ...usage, shard, start: {}, end: null } : [],

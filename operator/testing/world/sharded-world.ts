@@ -77,10 +77,13 @@ export class ShardedWorld implements Sharding {
   }
 
   report(shard: World, pod: SimPod): ShardsReport {
-    const isAsked = shard === this.parent && shard.nodes.diskOf(pod)?.nodeId === shard.store.leader;
+    // Another shard's response matters only if it reports a rollback.
+    const matters = shard === this.parent || shard.store.clusterId === this.map.rolledBackId;
+    const isAsked = matters && shard.nodes.diskOf(pod)?.nodeId === shard.store.leader;
+    const isSetUp = shard !== this.parent || shard.shardedRevisions.has(pod.revision);
     return {
       isDetached: this.isDetached(shard),
-      ...(isAsked ? { shards: this.map.respond(shard.shardedRevisions.has(pod.revision)) } : {}),
+      ...(isAsked ? { shards: this.map.respond(isSetUp) } : {}),
     };
   }
 

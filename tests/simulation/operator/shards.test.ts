@@ -261,6 +261,25 @@ test("a shard without a survivor is replaced with an empty one only if a KVResto
   assert.match(condition(parent, "Available"), /^True/);
 });
 
+test("a shard with a quorum is recovered only once its leader reports that it was rolled back", async () => {
+  const stage = await installed({ ...small, replicas: 3 });
+  const [parent, child] = stage.world.shards;
+  child.recovery.request("early");
+  await stage.settle();
+  assert.equal(child.recovery.get("early").status?.conditions?.[0]?.reason, "QuorumAvailable");
+  child.mayLoseData = true;
+  stage.world.map.rolledBackId = child.store.clusterId;
+  await stage.wait(2);
+  for (const shard of [parent, child])
+    assert.match(condition(shard, "Available"), /^False.*lost committed.*kv recover demo-s1 -n/);
+  child.recovery.request("recovery");
+  await stage.settle();
+  const { status } = child.recovery.get();
+  assert.equal(status?.phase, "Succeeded");
+  assert.equal(stage.world.map.current.shards[1]?.clusterId, status?.clusterId);
+  assert.match(condition(parent, "Available"), /^True/);
+});
+
 test("shard 0 isn't abandoned, even if a KVRestore asks for it", async () => {
   const stage = await installed(small);
   await loseVolumes(stage, stage.parent);

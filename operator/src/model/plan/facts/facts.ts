@@ -37,7 +37,7 @@ import { type MemberFact, membersOf } from "./members.ts";
 import { whyPaused } from "./paused.ts";
 import { inheritedStatus } from "./recreation.ts";
 import { extraMembers, storageMoveOf } from "./storage-move.ts";
-import { storeViewsOf } from "./store-views.ts";
+import { reportsRollback, storeViewsOf } from "./store-views.ts";
 
 export interface Quorum {
   readonly voters: number;
@@ -65,6 +65,8 @@ export interface Facts {
   readonly conflictingIds: readonly string[];
   /** The cluster status that the leader reported. Null if no leader is known for sure. */
   readonly leaderView: ClusterStatus | null;
+  /** Whether the leader reports that this shard has lost committed writes. */
+  readonly isRolledBack: boolean;
   /** The members by ordinal, as the leader reports them or else as the status records them. */
   readonly members: readonly MemberFact[];
   readonly quorum: Quorum;
@@ -109,7 +111,9 @@ export function factsOf(observed: Observed): Facts {
   const instances = instancesOf(observed, store);
   const members = membersOf(cluster, store, instances);
   // Don't run an accepted KVRestore while the store has a quorum again, which can happen by itself.
-  const isServing = (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members);
+  const isRolledBack = reportsRollback(observed, store);
+  const isServing =
+    (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members) && !isRolledBack;
   const recovery = isServing ? null : recoveryOf(observed);
   const storageMove = storageMoveOf(observed, members);
   const wanted = wantedReplicas(observed, store) + extraMembers(cluster, storageMove);
@@ -126,6 +130,7 @@ export function factsOf(observed: Observed): Facts {
     inheritedId: inheritedStatus(observed)?.clusterId ?? null,
     conflictingIds: store.conflict,
     leaderView: store.leaderView,
+    isRolledBack,
     members,
     quorum: countQuorum(members),
     instances,

@@ -74,3 +74,13 @@ function findLeaderView(views: readonly ClusterStatus[]): ClusterStatus | null {
   const term = Math.max(0, ...views.map(({ node }) => node.term));
   return views.find(({ node }) => node.role === "leader" && node.term === term) ?? null;
 }
+
+/** Whether the leader reports that its own cluster has lost committed writes. */
+export function reportsRollback({ nodes }: Observed, { leaderView }: StoreViews): boolean {
+  if (leaderView === null) return false;
+  const responses = nodes.filter((node) => node.type === "responded");
+  const { shards = [] } = responses.find(({ status }) => status === leaderView)?.shards ?? {};
+  return shards.some(
+    ({ clusterId, rolledBack }) => rolledBack && clusterId === leaderView.clusterId,
+  );
+}

@@ -78,6 +78,17 @@ function admit(facts: Facts, request: KVRestore): Verdict {
     const message = "spec.replicas is 0: start the nodes first; nothing was changed";
     return { phase: "Failed", reason: "Hibernated", message };
   }
+  const rejection = facts.isRolledBack ? null : checkQuorum(facts, request);
+  if (rejection !== null) return rejection;
+  const risks = risksOfStopping(facts, request);
+  if (risks.length > 0) {
+    return { phase: "Pending", reason: "UnsafeToStop", message: risks.join("; "), isBlocked: true };
+  }
+  return { phase: "Running", reason: "Stopping", message: "stopping the nodes" };
+}
+
+/** Rejects or delays a KVRestore while there may be a quorum. Returns null if there is none. */
+function checkQuorum(facts: Facts, request: KVRestore): Verdict | null {
   const { needed } = facts.quorum;
   const voters = facts.members.filter(({ isVoter }) => isVoter);
   const responding = voters.filter(({ takesPart }) => takesPart);
@@ -94,11 +105,7 @@ function admit(facts: Facts, request: KVRestore): Verdict {
       ? { phase: "Pending", reason: "WaitingForCluster", message }
       : { phase: "Failed", reason: "QuorumAvailable", message: `${message}; nothing was changed` };
   }
-  const risks = risksOfStopping(facts, request);
-  if (risks.length > 0) {
-    return { phase: "Pending", reason: "UnsafeToStop", message: risks.join("; "), isBlocked: true };
-  }
-  return { phase: "Running", reason: "Stopping", message: "stopping the nodes" };
+  return null;
 }
 
 /** Whether a pod is ready but its node doesn't respond, as under overload or with a bad token. */

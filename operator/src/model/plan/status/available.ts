@@ -48,6 +48,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
     const remedy = archive === null ? fromFile : `It is never bootstrapped again: ${archive}`;
     return unavailable("DataLost", [what, ...lostShardAdvice(facts.cluster), remedy].join(". "));
   }
+  if (facts.isRolledBack) return unavailable("RecoveryRequired", describeRollback(facts));
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
     const message = `${leader.name} is the leader; ${describeQuorum(quorum)}`;
@@ -55,6 +56,13 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   }
   const lost = whyRecoveryIsRequired(facts);
   return lost === null ? findWithoutLeader(facts) : unavailable("RecoveryRequired", lost);
+}
+
+function describeRollback({ cluster: { metadata } }: Facts): string {
+  return (
+    "the shard has lost committed writes, as after a restore of older volumes. Put its latest " +
+    `volumes back, or run: kubectl kv recover ${metadata.name} -n ${metadata.namespace}`
+  );
 }
 
 /** Why clients fail although there is a quorum. Returns null if they are served. */
