@@ -38,7 +38,11 @@ const HOW_TO_RESTORE = "The KVCluster's condition Available says how";
 
 /** What a member's pod reports. */
 export type MemberReport = { readonly name: string; readonly isVoter: boolean } & (
-  | { readonly state: "intact"; readonly node: ClusterStatus["node"] }
+  | {
+      readonly state: "intact";
+      readonly node: ClusterStatus["node"];
+      readonly isRolledBack?: boolean;
+    }
   /** The member responds, but has no usable data of this cluster. */
   | { readonly state: "lost"; readonly why: string }
   /** The member doesn't respond. Its volume may be intact. */
@@ -93,9 +97,13 @@ async function queryMember(
     const { phase } = await client.status();
     if (phase === "blank" || phase === "corrupt") return { ...member, state: "lost", why: phase };
     const { clusterId, node } = await client.cluster();
-    return clusterId === cluster.clusterId
-      ? { ...member, state: "intact", node }
-      : { ...member, state: "lost", why: `has data of cluster ${clusterId}` };
+    if (clusterId !== cluster.clusterId)
+      return { ...member, state: "lost", why: `has data of cluster ${clusterId}` };
+    // Only a shard's leader finds out that it's rolled back. If this query fails, it's still intact.
+    const mayKnow = cluster.shard > 0 && node.role === "leader";
+    const status = mayKnow ? await client.admin.shards().catch(() => null) : null;
+    const isRolledBack = status?.shards[cluster.shard]?.rolledBack === true;
+    return { ...member, state: "intact", node, isRolledBack };
   } catch (error) {
     return { ...member, state: "unknown", why: messageOf(error) };
   }
@@ -121,7 +129,12 @@ async function queryMembers(
 function rowOf(member: MemberReport): readonly string[] {
   if (member.state === "intact") {
     const { lastTerm, lastIndex } = member.node;
-    return [member.name, `${lastTerm}`, `${lastIndex}`, "intact"];
+    return [
+      member.name,
+      `${lastTerm}`,
+      `${lastIndex}`,
+      member.isRolledBack ? "rolled back" : "intact",
+    ];
   }
   const state = member.state === "lost" ? member.why : `no response: ${member.why}`;
   return [member.name, "-", "-", state];
@@ -137,7 +150,7 @@ interface Surroundings {
 
 /**
  * Describes what a recovery would do, for the user who has to confirm it. Pure.
- * @throws Error if there is a quorum, or nothing to recover from
+ * @throws Error if there is a quorum that isn't rolled back, or nothing to recover from
  */
 export function describeRecovery(
   members: readonly MemberReport[],
@@ -146,7 +159,8 @@ export function describeRecovery(
 ): readonly string[] {
   const voters = members.filter(({ isVoter }) => isVoter);
   const responding = voters.filter(({ state }) => state === "intact").length;
-  if (responding > voters.length / 2) {
+  const isRolledBack = members.some((one) => one.state === "intact" && one.isRolledBack);
+  if (responding > voters.length / 2 && !isRolledBack) {
     const count = `${responding} of ${voters.length} voters respond`;
     const text = `${count}, which is a quorum: the operator replaces lost members by itself`;
     throw new Error([text, ...adviceFor(otherShards)].join("\n"));
@@ -179,7 +193,9 @@ export function describeRecovery(
     ...(unknown.length > 0 ? unread : []),
     `${nodes} stop, and a new cluster starts from the most advanced log${likely}.`,
     ...(archive === "read" ? ["- The archive is used where it's ahead of that log."] : []),
-    `- Acknowledged writes that reached only ${others} are lost${exception}.`,
+    isRolledBack
+      ? `- The shard was rolled back. The writes that it's missing stay lost${exception}.`
+      : `- Acknowledged writes that reached only ${others} are lost${exception}.`,
     "- Writes in that log that were never acknowledged take effect.",
     `- ${compacted}, so watchers have to list again.`,
     "- The old volume claims are kept until you delete them.",
@@ -236,8 +252,10 @@ function adviceFor(shards: readonly Shard[]): readonly string[] {
       return `${lost}: replace it, or restore a backup of the store. ${HOW_TO_RESTORE}`;
     }
     const command = `kubectl kv recover ${name} --namespace=${namespace}`;
+    if (availability === "RecoveryRequired")
+      return `Shard ${shard} has lost data. Put its volumes back, or run: ${command}`;
     const text = `Shard ${shard} has no quorum. Restore its members, or run: ${command}`;
-    return availability === "QuorumLost" || availability === "RecoveryRequired" ? text : [];
+    return availability === "QuorumLost" ? text : [];
   });
 }
 

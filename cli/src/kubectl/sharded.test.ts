@@ -36,7 +36,7 @@ function sharded(
     metadata: { name, namespace: "shop", annotations },
     spec: number === 0 ? spec : { shardOf: { name: "store", number } },
     status: {
-      clusterId: `id-${number}`,
+      clusterId: String(number).repeat(32),
       members: [{ name: `${name}-0` }],
       readyReplicas: Number(available),
       conditions: [{ type: "Available", reason: states[number] }],
@@ -121,7 +121,7 @@ test("kubectl kv recover succeeds once the recovered shard serves, or names the 
   const out = {
     metadata: { name: "recovery" },
     spec: { cluster: "store-s1" },
-    status: { phase: "Succeeded", clusterId: "id-1" },
+    status: { phase: "Succeeded", clusterId: "1".repeat(32) },
   };
   for (const [states, expected, message] of [
     [["Serving", "Serving"], 0, /This shard's nodes stop.*whole store is compacted/s],
@@ -190,6 +190,35 @@ test("kubectl kv recover on a healthy shard fails, and suggests recovering the s
     () => describeRecovery(healthy, [], { otherShards: broken }),
     /kubectl kv recover store-s2 /,
   );
+});
+
+test("kubectl kv recover accepts a shard with a quorum only if its leader reports a rollback", async (t) => {
+  const all = shardsOf({}, 1);
+  let rolledBack = false;
+  const indexes = { term: 2, appliedIndex: 7, lastTerm: 2, lastIndex: 7, commitIndex: 7 };
+  const node = { id: 1, name: "store-s1-0", role: "leader", revision: 5, ...indexes };
+  const clusterAndStatus = {
+    ...{ clusterId: "1".repeat(32), node, leader: null, members: [] },
+    ...{ name: node.name, version: "1.0.0", phase: "serving", uptimeSeconds: 1, config: {} },
+    ...{ incarnation: "i", logBytes: 1, stateBytes: 1, keys: 1, revision: 5, compactRevision: 0 },
+    ...{ featureVersion: 1, featureVersionSupported: 1, sealingKey: "k", pendingChanges: [] },
+  };
+  const server = createHttpServer(({ url }, response) => {
+    const shards = all.shards.map((one) => (one.available ? one : { ...one, rolledBack }));
+    response.end(JSON.stringify(url === "/v1/shards" ? { ...all, shards } : clusterAndStatus));
+  });
+  const port = await listenOn(server);
+  t.after(() => server.close());
+  const { plugin } = fakeKubectl({
+    ...sharded(["Serving", "Serving"], port),
+    "get kvrestores": { out: { items: [] } },
+  });
+  const words = ["recover", "store-s1", "--dry-run"];
+  assert.match((await plugin(words)).err, /which is a quorum/);
+  rolledBack = true;
+  const { out, err } = await plugin(words);
+  assert.match(out, /kind: KVRestore/, err);
+  assert.match(err, /store-s1-0 .* rolled back\n.*it's missing stay lost/s);
 });
 
 test("a support bundle covers all shards, but omits the copies of their specs that could reveal redacted values", async () => {
