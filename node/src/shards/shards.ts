@@ -1,6 +1,6 @@
 /** Sharding on one node: it connects the router, the server and the leader's background work. */
 
-import { isSameKey, prefixInterval, type ShardState, toBound } from "../kv/index.ts";
+import { isSameKey, overlaps, prefixInterval, type ShardState, toBound } from "../kv/index.ts";
 import {
   type MemberAnnouncement,
   type OtherShards,
@@ -183,7 +183,8 @@ export class Shards implements Router, OtherShards {
   /** The whole store's usage for each quota prefix. Other shards' numbers are slightly stale. */
   get usage(): readonly PrefixUsage[] {
     if (this.#usage !== null) return this.#usage;
-    const { map, shards, own } = this.topology;
+    const { topology } = this;
+    const { map, shards, own } = topology;
     const ownUsage = this.#host.usage();
     const ownReport = { usage: ownUsage, decidedMove: this.#applied?.decided.move ?? 0 };
     const move = map.move ?? map.last?.move;
@@ -193,7 +194,12 @@ export class Shards implements Router, OtherShards {
       // Skip the source shard's usage if it predates a range move, or the keys would count twice.
       const isOutdated =
         isAdopted && shard.number === move.from && (report?.decidedMove ?? 0) < move.id;
-      return isOutdated ? [] : (report?.usage ?? []);
+      const usage = isOutdated ? [] : (report?.usage ?? []);
+      // The map soon forgets that move, but a source that is down keeps its freeze.
+      const { frozen } = stateOf(shard);
+      if (frozen === null || !topology.isSuperseded(shard, [frozen], Number.MAX_VALUE))
+        return usage;
+      return usage.filter(({ prefix }) => !overlaps(frozen, prefixInterval(prefix)));
     });
     const byPrefix = Map.groupBy(reported, ({ prefix }) => prefix);
     const total = (prefix: string, unit: keyof PrefixUsage): number =>

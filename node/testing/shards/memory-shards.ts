@@ -87,6 +87,7 @@ export class MemoryShard {
   /** The commands in this shard's log. */
   readonly commands: Command[] = [];
   isStopped = false;
+  usage: ShardsOptions["usage"] = () => [];
   /** Called before each command is applied, which waits for it. */
   onProposal: (command: Command) => unknown = () => undefined;
   accept: ChannelAcceptor = () => assert.fail("the node hasn't started");
@@ -132,7 +133,7 @@ export class MemoryShard {
       log: { info: () => undefined, warn: () => undefined },
       driver: () => this.replica,
       port: () => this.port,
-      usage: () => [],
+      usage: () => this.usage(),
       freeBytes: () => 2 ** 40,
       openSnapshot: () => assert.fail("it takes no backups"),
     };

@@ -60,6 +60,17 @@ test("if a source dies after the handover, other moves go on, and it cleans up w
   assert.equal(await store.run(store.versionOf("1/k")), 2);
 });
 
+test("a dead source's moved keys count once toward a quota, also after a later move", async () => {
+  const store = await MemoryShards.start();
+  const { shards } = store.at(0);
+  for (const node of store.nodes)
+    node.usage = () => [{ prefix: "1/", keys: node.replica.status().state.keys, bytes: 0 }];
+  await killSourceAtHandover(store);
+  await until(store, () => isSettled(shards.topology.map));
+  await store.run(store.move("2/", 0));
+  assert.deepEqual(shards.usage, [{ keys: 1, bytes: 0 }]);
+});
+
 test("a read waits for a range's next owner, although a dead former owner still claims it", async () => {
   const store = await MemoryShards.start();
   const { topology, admin } = store.at(0).shards;

@@ -214,7 +214,7 @@ export class Topology {
     for (const shard of this.shards) {
       const { owned, past } = stateOf(shard);
       for (const tenure of owned.filter((one) => overlaps(one, interval))) {
-        if (shard.isDown && this.#isSuperseded(shard, clip([tenure], interval), from)) continue;
+        if (shard.isDown && this.isSuperseded(shard, clip([tenure], interval), from)) continue;
         add(shard.number, tenure);
         placed.push(tenure);
       }
@@ -237,7 +237,7 @@ export class Topology {
    * Whether other shards have adopted these keys of a shard by a revision. A source that goes down
    * during a handover still claims them in its last known state.
    */
-  #isSuperseded(shard: ShardClient, claimed: readonly Interval[], revision: number): boolean {
+  isSuperseded(shard: ShardClient, claimed: readonly Interval[], revision: number): boolean {
     const isAdopted = (piece: Piece): boolean => piece.shard !== shard && piece.since < revision;
     const pieces = this.routeAll(claimed);
     return typeof pieces !== "string" && pieces.every(isAdopted);
