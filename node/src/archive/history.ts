@@ -392,10 +392,14 @@ function decideRecovery(history: History, position: RecoveryPosition): RecoveryD
   const catalog = findShard(history, clusterId, timeline);
   const chain = catalog && chainsOf(catalog).at(-1);
   if (!chain) return { type: "continue", catalog, firstRevision };
-  const term = catalog.ranges.find(({ last }) => last === chain.last)?.term ?? lastTerm;
+  const end = catalog.ranges.find(({ last }) => last === chain.last);
+  const term = end?.term ?? lastTerm;
   // Use the archive if its log is more up to date than the member's, as in Raft §5.4.1.
   const isAhead = term === lastTerm ? chain.last > lastIndex : term > lastTerm;
-  return { type: isAhead ? "branch" : "continue", catalog, firstRevision };
+  // A rolled-back shard elects leaders in new terms, but shard 0 gives it no revisions.
+  const isHome = history.some(({ home }) => home === catalog);
+  const isRolledBack = !isHome && (end?.revision ?? 0) > revision;
+  return { type: isAhead || isRolledBack ? "branch" : "continue", catalog, firstRevision };
 }
 
 /** Finds a shard's latest archive directory, which may be newer than a surviving member knows. */

@@ -160,6 +160,8 @@ export class Shards implements Router, OtherShards {
     topology.connect();
     if (this.options.shard === 0 || topology.isDetached) return null;
     const deadline = topology.deadline(BACKGROUND_MS);
+    // A rolled-back shard fails this barrier. A branch would raise its revision and hide the loss.
+    if (action === "branch") await topology.own.sync(deadline);
     return JSON.parse(await topology.home.callLeader("backup", action, deadline));
   }
 

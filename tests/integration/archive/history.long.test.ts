@@ -100,7 +100,7 @@ scenario(
 );
 
 scenario(
-  "if one shard's disk is rolled back, the backup archive starts a new branch for the whole store",
+  "if one shard's disk is rolled back, the shard stops, and the backup archive keeps its lost writes",
   async (archive) => {
     const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
     archive.clusters.push(...store.shards);
@@ -115,13 +115,14 @@ scenario(
     const rollBack = await snapshotDisks(archive, store.shard(1).nodes);
     await eventually("shard 1 is back", () => site.client.get("b/old"));
     const lost = await site.save("b/order");
+    // This read tells shard 0 how far shard 1 has applied.
+    await site.client.get("b/order");
     await rollBack();
-    await statusWhen(site.client, "it branches", ({ parent }) => parent?.origin === "branch");
+    const isRolledBack = async () => (await site.client.admin.shards()).shards[1]?.rolledBack;
+    await eventually("shard 1 reports it", async () => (await isRolledBack()) === true);
     await site.client.put("a/new", "");
-    await site.save("b/new");
     assert.deepEqual(await archive.dump(lost), { "b/old": "", "b/order": "" });
-    assert.deepEqual(await archive.dump(), { "a/new": "", "b/new": "", "b/old": "" });
-    assert.equal((await archive.list()).length, 2);
+    assert.equal((await archive.list()).length, 1);
   },
 );
 

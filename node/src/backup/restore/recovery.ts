@@ -36,10 +36,6 @@ const DAMAGE_CHARACTERS_MAX = 500;
 type LogEnd = Readonly<Record<keyof typeof NOTHING, number>>;
 type Use<T> = (engine: Engine, found: Salvaged) => Promise<T>;
 
-function isAfter(one: LogEnd, other: LogEnd): boolean {
-  return (one.appliedTerm - other.appliedTerm || one.appliedIndex - other.appliedIndex) > 0;
-}
-
 function describeEnd({ appliedIndex, revision }: LogEnd): string {
   return `revision ${revision}, entry ${appliedIndex}`;
 }
@@ -60,6 +56,7 @@ export class NewestData implements SalvageSource {
   /** The state of the member that survived a quorum loss, before archived entries are added. */
   #own: { readonly found: SalvagedState; readonly end: LogEnd } | null = null;
   #timeline: string | null = null;
+  #shard = 0;
   #damage = "";
   /** Whether to replay backed-up log entries onto the member's data. False once they diverge. */
   #mayExtend = true;
@@ -101,6 +98,12 @@ export class NewestData implements SalvageSource {
     return decide(this.#archive.history, { type: "recovery", ...position });
   }
 
+  /** Compares two logs. A rolled-back shard's log may have a later term, but an older revision. */
+  #isAfter(one: LogEnd, other: LogEnd): boolean {
+    if (this.#shard > 0 && one.revision > other.revision) return true;
+    return (one.appliedTerm - other.appliedTerm || one.appliedIndex - other.appliedIndex) > 0;
+  }
+
   /** The list of this shard's backup objects, or null if the archive has none for it. */
   get #catalog(): Catalog | null {
     const catalog = this.#decide(NOTHING)?.catalog;
@@ -120,6 +123,7 @@ export class NewestData implements SalvageSource {
       // Ignore the member's stored backup history ID if it was inherited from an earlier cluster.
       const { archive } = end.settings;
       this.#timeline = archive?.clusterId === this.#clusterId ? archive.timeline.id : null;
+      this.#shard = end.settings.sharding?.shard ?? 0;
       this.#own = { found, end };
       this.#requireArchive(found.name);
       if (mayExtend) await this.#extend(engine);
@@ -167,7 +171,7 @@ export class NewestData implements SalvageSource {
           .catch((error: unknown) => this.#noteDamage(error));
         if (!state.isBuilt) continue;
         const { engine, machine } = state.built;
-        return isAfter(machine.summary, reached) ? await use(engine) : null;
+        return this.#isAfter(machine.summary, reached) ? await use(engine) : null;
       } finally {
         await state.close();
       }
@@ -182,7 +186,7 @@ export class NewestData implements SalvageSource {
 
   #describe(reached: LogEnd): Salvaged {
     const { found, end = NOTHING } = this.#own ?? {};
-    const source = isAfter(reached, end) ? "archive" : "member";
+    const source = this.#isAfter(reached, end) ? "archive" : "member";
     const { catalog = null, firstRevision = 0 } = this.#decide(reached) ?? {};
     const tail = catalog?.ranges.at(-1);
     const last = tail && {
@@ -190,7 +194,7 @@ export class NewestData implements SalvageSource {
       appliedIndex: tail.last,
       revision: tail.revision,
     };
-    const isCut = last !== undefined && isAfter(last, reached);
+    const isCut = last !== undefined && this.#isAfter(last, reached);
     const cause = this.#damage || "objects are missing or damaged";
     const loss = isCut
       ? `. The archive goes on to ${describeEnd(last)}, but that can't be restored: ${cause}`
@@ -206,7 +210,8 @@ export class NewestData implements SalvageSource {
       return `no member has data, and the archive has ${describeEnd(reached)}`;
     const { found, end } = this.#own;
     const member = `${found.name} (${describeEnd(end)})`;
-    if (isAfter(reached, end)) return `the archive (${describeEnd(reached)}) is ahead of ${member}`;
+    if (this.#isAfter(reached, end))
+      return `the archive (${describeEnd(reached)}) is ahead of ${member}`;
     if (this.#archive === "skipped") return `${member} wasn't compared with an archive`;
     if (this.#archive === "unknown") return `${member} knows of no archive`;
     if (this.#catalog === null) return `the archive has nothing of the cluster of ${member}`;

@@ -51,6 +51,13 @@ test("a shard that was rolled back serves nothing, all nodes report it, and the 
   assert.equal(outcomeOf(await store.run(store.write(put("2/k", "v")))), "put");
 });
 
+test("a shard that was rolled back doesn't branch the archive, which has its lost writes", async () => {
+  const [store, snapshot] = await startWithSnapshot();
+  await store.run(store.write(put("1/other", "v")));
+  await store.restart(1, snapshot);
+  await assert.rejects(store.run(store.at(1).shards.askHome("branch")), ROLLED_BACK);
+});
+
 function deadlineOf(store: MemoryShards) {
   return store.at(0).shards.topology.deadline(DEADLINE_MS);
 }
@@ -121,4 +128,13 @@ test("shard 0 logs what a shard has applied in the background, and not while the
   assert.deepEqual(log.slice(length), []);
   for (let count = 0; count < 20; count += 1) await store.run(store.write(put("1/k", "v")));
   assert.ok(log.slice(length).filter((kind) => kind !== "reserve").length <= 1);
+});
+
+test("a shard that was rolled back to before it joined takes no write, and doesn't rejoin empty", async () => {
+  const store = await MemoryShards.start();
+  await store.restart(1, []);
+  await store.restart(0);
+  await store.run(sleep(store.runtime, CLOCK_MS));
+  await assert.rejects(store.run(store.write(put("1/k", "v"), 100)), { code: "SHARD_UNAVAILABLE" });
+  assert.deepEqual(store.at(1).commands, []);
 });
