@@ -29,7 +29,7 @@ import { defaultNodeProcessLimits, NodeProcess, stopOrphans } from "./node-proce
 import { assertDistinct, assertFree, neededPorts } from "./ports.ts";
 import { writePrivateFile } from "./private-files.ts";
 import { finishRecovery, type RecoveryParts, recover, restoreShards } from "./recovery.ts";
-import { Resharding } from "./resharding.ts";
+import { describeRolledBack, Resharding } from "./resharding.ts";
 import { countShards, restoreNode } from "./restore-node.ts";
 import type { LiveNode } from "./screen.ts";
 
@@ -214,6 +214,8 @@ export class Launcher {
         this.#startNodes(this.#nodesToRun(shard));
         await this.#form(shard);
       }
+      const rolledBack = await resharding.findRolledBack();
+      if (rolledBack.length > 0) throw new LaunchError(describeRolledBack(rolledBack));
       directory.update({ shards: wanted });
       await resharding.declare(
         Array.from({ length: wanted - 1 }, (_, at) => this.#addressOf(at + 1)),
@@ -310,10 +312,10 @@ export class Launcher {
     await restoreNode(node, { restoreFile, secrets: directory.secrets, env, signal, print });
   }
 
-  /** Recovers from a lost quorum, once the running nodes confirm that it's lost. */
+  /** Recovers from a lost quorum or a rolled-back shard, once the running nodes confirm it. */
   async #recover(directory: ClusterDirectory): Promise<void> {
     const isNew = directory.record.clusterId === null;
-    if (isNew || (await this.#hasQuorums(directory))) {
+    if (isNew || ((await this.#hasQuorums(directory)) && !(await this.#hasRolledBackShard()))) {
       const reason = isNew
         ? `${directory.path} has no cluster`
         : "a majority of voters has its data";
@@ -335,6 +337,17 @@ export class Launcher {
       if (!(await this.#formation(shard, { deadIsFatal: true }).hasQuorum())) return false;
     }
     return true;
+  }
+
+  async #hasRolledBackShard(): Promise<boolean> {
+    if (!this.#isSharded) return false;
+    const { print } = this.#options;
+    const endpoints = this.#processesOf(0).map(({ node }) => node.clientAddress);
+    await using client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
+    const resharding = new Resharding({ client, print, signal: this.#stopping.signal });
+    const shards = await resharding.findRolledBack();
+    for (const shard of shards) print(`Shard ${shard} has lost committed writes`);
+    return shards.length > 0;
   }
 
   get #recoveryParts(): RecoveryParts {

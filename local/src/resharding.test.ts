@@ -47,3 +47,18 @@ test("changing the number of shards doesn't set or replace the store's hints", a
   assert.deepEqual(declared[0]?.shards, [ADDRESS]);
   assert.equal(declared[0]?.prefixes, undefined);
 });
+
+test("a shard that is behind the store's revision is awaited, and is rolled back only if it says so", async () => {
+  const home = { number: 0, revision: 9 };
+  const report = (confirmed: boolean, shard: object) => ({
+    confirmed,
+    shards: [home, { number: 1, revision: 5, ...shard }],
+  });
+  const undecided = [report(false, { revision: 9 }), report(true, {})];
+  const find = (last: object) =>
+    withResponses([...undecided, report(true, last)]).resharding.findRolledBack();
+  assert.deepEqual(await Promise.all([find({ rolledBack: true }), find({ revision: 9 })]), [
+    [1],
+    [],
+  ]);
+});

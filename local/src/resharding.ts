@@ -34,6 +34,28 @@ export class Resharding {
     return this.#retry(() => client.admin.shards({ signal }));
   }
 
+  /**
+   * Returns the shards that report the loss of committed writes. Such a shard never reaches the
+   * store's revision, so this waits until each shard has done one or the other, or time runs out.
+   */
+  async findRolledBack(): Promise<readonly number[]> {
+    let target: number | undefined;
+    let found: readonly number[] = [];
+    const check = async (): Promise<true | null> => {
+      const { shards, confirmed } = await this.status();
+      if (!confirmed) return null;
+      found = shards.flatMap(({ number, rolledBack }) => (rolledBack ? number : []));
+      const wanted = target ?? shards[0]?.revision ?? 0;
+      target = wanted;
+      return shards.every(({ rolledBack, revision }) => rolledBack || revision >= wanted) || null;
+    };
+    const { signal } = this.#parts;
+    const withinMs = defaultFormationLimits.responseMs;
+    const { type } = await poll(check, { everyMs: POLL_MS, withinMs, signal });
+    if (type === "aborted") throw new LaunchError("interrupted");
+    return found;
+  }
+
   /** Returns the shard count to use. A store that was demoted to read-only can't add shards. */
   async limit(wanted: number, present: number): Promise<number> {
     const { client, print, signal } = this.#parts;
@@ -95,6 +117,16 @@ export class Resharding {
     if (outcome.type === "found") return outcome.value;
     throw new LaunchError(signal.aborted ? "interrupted" : problem);
   }
+}
+
+export function describeRolledBack(shards: readonly number[]): string {
+  return (
+    `shard ${shards.join(", ")} has lost committed writes, as after a restore of older ` +
+    "directories, so it serves nothing.\n" +
+    "Put its latest directories back, or recover the store:\n\n" +
+    "  RECOVER=1 make run\n\n" +
+    "That keeps the old directories. The lost writes come back only if an archive has them."
+  );
 }
 
 /** Describes progress in steps of 10 %, to keep logs short. Returns null before any move. */

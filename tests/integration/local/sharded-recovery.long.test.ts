@@ -107,3 +107,44 @@ test("a shard whose directory is gone is abandoned only if the user names it, an
   await fill(after);
   await verifyAndStop(recovered);
 });
+
+/** Waits until the idle shard 0 has logged how far shard 1 has applied, as it does every second. */
+async function awaitLoggedProgress(client: KVStoreClient): Promise<void> {
+  const commitIndex = async () => (await client.cluster({ shard: 0 })).node.commitIndex;
+  for (let round = 0; round < 3; round += 1) {
+    await client.put("z/key", "new");
+    const before = await commitIndex();
+    await eventually("shard 0 has logged more", async () => (await commitIndex()) > before);
+  }
+}
+
+for (const hasArchive of [true, false]) {
+  const outcome = hasArchive ? "gets its writes back from the archive" : "accepts the loss";
+  test(`a shard that was rolled back stops the start, and its recovery ${outcome}`, async () => {
+    const [data, copy] = [makeDirectory(), makeDirectory()];
+    const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
+    const archive = hasArchive ? { ARCHIVE: `file://${join(makeDirectory(), "bucket")}` } : {};
+    const first = run({ ...env, SHARDS: "2", ...archive });
+    await using client = await connect(first);
+    await fill(client);
+    assert.equal(await first.interrupt(), 0, first.output);
+    cpSync(join(data, "shard-1"), copy, { recursive: true });
+
+    const second = run(env);
+    await using writer = await connect(second);
+    const { revision } = await writer.put("z/key", "new");
+    if (hasArchive) await archived(writer, revision);
+    await awaitLoggedProgress(writer);
+    assert.equal(await second.interrupt(), 0, second.output);
+    rmSync(join(data, "shard-1"), { recursive: true });
+    cpSync(copy, join(data, "shard-1"), { recursive: true });
+
+    const stopped = run(env);
+    await stopped.ended();
+    assert.match(stopped.output, /shard 1 has lost committed writes.*RECOVER=1 make run/s);
+    const recovered = run({ ...env, RECOVER: "1" });
+    await using after = await connect(recovered);
+    assert.equal((await after.get("z/key"))?.text(), hasArchive ? "new" : "", recovered.output);
+    await verifyAndStop(recovered);
+  });
+}
