@@ -99,7 +99,7 @@ async function queryMember(
     const { clusterId, node } = await client.cluster();
     if (clusterId !== cluster.clusterId)
       return { ...member, state: "lost", why: `has data of cluster ${clusterId}` };
-    // Only a shard's leader finds out that it's rolled back. If this query fails, it's still intact.
+    // Only a shard's leader finds out that it's rolled back. The query may fail.
     const mayKnow = cluster.shard > 0 && node.role === "leader";
     const status = mayKnow ? await client.admin.shards().catch(() => null) : null;
     const isRolledBack = status?.shards[cluster.shard]?.rolledBack === true;
