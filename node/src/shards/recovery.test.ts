@@ -18,6 +18,7 @@ test("a recovery isn't planned from a shard that has yet to adopt a range that w
   await store.run(store.until(() => !owns(stateOf(topology.home), prefixInterval("a"))));
   // Shard 2 stands for a cluster that was salvaged from it, and so has another ID.
   const clusterId = "f".repeat(32);
+  await store.run(store.restart(2, store.at(2).commands, clusterId));
   const salvaged = new ShardClient(options, { number: 2, clusterId, local: null, onState() {} });
   salvaged.connect({ members: [{ name: "s2", peerAddress: "s2" }] });
   const read = () => readPlan(topology.shards.with(2, salvaged), topology.deadline(DEADLINE_MS));
