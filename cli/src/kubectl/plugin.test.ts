@@ -231,6 +231,8 @@ test("kubectl kv ignores member names in the status that aren't valid pod names"
   const names = ["--server=https://a.test", "../../../tmp/a", "store-1"];
   const status = { leader: names[0], members: names.map((name) => ({ name })) };
   const { plugin, calls } = fakeKubectl({
+    // Without credentials, the command would end before the port forward has started.
+    ...responsesFor(1),
     "get kvclusters.kvcluster.io store": { out: { ...store, status } },
     "port-forward": forbidden("pods"),
   });
