@@ -7,7 +7,7 @@ import { describeFailure } from "../report.test-kit.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
 import { ShardedSimulation } from "./simulation.test-kit.ts";
 
-const SEEDS = isLong ? 30 : 4;
+const SEEDS = isLong ? 30 : 6;
 /** How often the simulations must reach each kind of event, so that they test enough. */
 const REACHED_MIN = {
   "step adopt done": 10,
