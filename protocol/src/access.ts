@@ -36,6 +36,21 @@ export const kvClaimSchema: JsonSchema<readonly Grant[]> = Type.Unsafe(
   Type.Array(grant, { maxItems: 64 }),
 );
 
+/** Maximum size of a namespace in bytes. */
+export const NAMESPACE_BYTES_MAX = 128;
+
+/** The claim of a token that holds its namespace. Like `kv`, it needs a trusted signing key. */
+export const NAMESPACE_CLAIM = "kv_namespace";
+
+/** A key prefix that a client sees as the whole store. */
+export const namespaceSchema: JsonSchema<string> = Type.Unsafe(
+  Type.String({
+    minLength: 1,
+    maxLength: NAMESPACE_BYTES_MAX,
+    description: "A key prefix that the client sees as the whole store. Grants are relative to it",
+  }),
+);
+
 /** The limits that a policy can set for a client. */
 export const clientLimitNames = [
   "requestsPerSecond",
@@ -94,6 +109,7 @@ const policy = jsonObject(
       description: "The policy's name, for logs and error messages. It's unique in its file",
     }),
     match: claimsSchema,
+    namespace: Type.Optional(namespaceSchema),
     grants: Type.Array(grant, { maxItems: 256 }),
     limits: Type.Optional(
       Type.Object(limitFields, {
@@ -163,6 +179,7 @@ export type PolicyInForce = DocumentOf<typeof policyInForce>;
 const policyInForce = jsonObject({
   name: Type.String(),
   match: claimsSchema,
+  namespace: Type.Optional(namespaceSchema),
   grants: Type.Array(grant),
   limits: Type.Optional(clientLimitsSchema),
   warning: Type.Optional(text("Set if the policy can't match any token. Explains why")),

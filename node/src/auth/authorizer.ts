@@ -88,7 +88,7 @@ export function createTokenAuthorizer(options: {
   const { verifier, failures, nowMs } = options;
   const forbid = (identity: VerifiedIdentity, verb: Verb, missing: string): never => {
     // The error names the key, but the log doesn't: keys may be confidential.
-    const detail = `needs "${verb}"`;
+    const detail = identity.conflict ?? `needs "${verb}"`;
     failures.record({ reason: "verbMissing", detail, subject: identity.subject });
     throw new ApiError("FORBIDDEN", `This token ${missing}.`);
   };

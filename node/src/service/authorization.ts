@@ -34,6 +34,8 @@ export interface Identity {
   readonly issuer: string;
   /** The limits that all clients with this subject and issuer share. Default: no limits. */
   readonly limits?: ClientLimits;
+  /** The key prefix that the client sees as the whole store. It's never empty. */
+  readonly namespace?: string;
   /** Identifies the password with which a user logged in. Absent for other clients. */
   readonly credentialId?: string;
 }

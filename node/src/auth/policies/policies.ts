@@ -15,6 +15,7 @@ import { AuthConfigurationError } from "../failures.ts";
 import { isJsonObject, type JsonObject } from "../tokens/jws.ts";
 import { compileUsers, type Users } from "../users/credentials.ts";
 import { compileGrant, findPrefixProblem, type KeyGrant } from "./grants.ts";
+import { findNamespaceProblem } from "./namespaces.ts";
 import { createChecker } from "./schema-check.ts";
 
 interface ClaimMatcher {
@@ -29,6 +30,8 @@ export interface CompiledPolicy {
   /** The policy's `match` section, as written in the file. */
   readonly match: Policy["match"];
   readonly matchers: readonly ClaimMatcher[];
+  readonly namespace: string | undefined;
+  /** The grants as written, relative to the client's namespace if it has one. */
   readonly grants: readonly KeyGrant[];
   readonly limits: ClientLimits;
 }
@@ -64,6 +67,8 @@ function findPolicyProblem(policy: Policy): string | null {
     const problem = findPrefixProblem(grant.prefix);
     if (problem !== null) return problem;
   }
+  const problem = policy.namespace === undefined ? null : findNamespaceProblem(policy.namespace);
+  if (problem !== null) return problem;
   // Several issuers may be trusted at once: without `iss`, `sub: alice` of any of them would match.
   const issuers = [policy.match["iss"] ?? []].flat();
   if (issuers.length === 0)
@@ -83,8 +88,8 @@ function compilePolicy(policy: Policy): CompiledPolicy {
   const matchers = Object.entries(policy.match).map(([claim, accepted]) =>
     compileMatcher(claim, accepted),
   );
-  const { name, match, limits = {} } = policy;
-  return { name, match, matchers, grants: policy.grants.map(compileGrant), limits };
+  const { name, match, namespace, limits = {} } = policy;
+  return { name, match, matchers, namespace, grants: policy.grants.map(compileGrant), limits };
 }
 
 /**
@@ -209,6 +214,13 @@ export function grantsOfPolicies(set: PolicySet, claims: JsonObject): readonly K
   return set.policies
     .filter((policy) => matchesPolicy(policy, claims))
     .flatMap((policy) => policy.grants);
+}
+
+/** Returns the namespace of every policy that matches the verified `claims`, for `confine`. */
+export function namespacesOfPolicies(set: PolicySet, claims: JsonObject): readonly string[] {
+  return set.policies.flatMap((policy) =>
+    policy.namespace !== undefined && matchesPolicy(policy, claims) ? [policy.namespace] : [],
+  );
 }
 
 /** Returns a client's limits. If several policies match, each limit gets its highest value. */

@@ -2,14 +2,16 @@
  * Turns an Authorization header into an identity with its grants. A verified token is cached until
  * it expires (token-cache.ts), but its validity period is checked at every use.
  */
-import { kvClaimSchema, USER_ISSUER } from "@kvcluster/protocol";
+import { kvClaimSchema, NAMESPACE_CLAIM, USER_ISSUER } from "@kvcluster/protocol";
 import type { ClientCertificate, Identity } from "../../service/index.ts";
 import { type AuthFailure, reject } from "../failures.ts";
 import type { KeyGrant } from "../policies/grants.ts";
+import { type Confinement, confine, findNamespaceProblem } from "../policies/namespaces.ts";
 import {
   compileClaimGrants,
   grantsOfPolicies,
   limitsOfPolicies,
+  namespacesOfPolicies,
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
@@ -23,11 +25,10 @@ import { verifySignature } from "./signature.ts";
 import { createTokenCache } from "./token-cache.ts";
 
 /** A caller whose token was verified, and everything it may do. */
-export interface VerifiedIdentity extends Identity, ValidityWindow {
+export interface VerifiedIdentity extends Identity, Confinement, ValidityWindow {
   readonly type: "identity";
   /** The configured name of the key that signed the token. */
   readonly keyName: string;
-  readonly grants: readonly KeyGrant[];
   /** Set if the token came from a password login. Such a token expires when it goes unused. */
   readonly login?: Login;
 }
@@ -108,10 +109,25 @@ function grantsOfClaim(
   return typeof grants === "string" ? reject("claimsInvalid", `kv: ${grants}`) : grants;
 }
 
+/** Returns the namespace in a token's claims, or undefined if its key isn't trusted to grant. */
+function namespaceOfClaim(
+  claims: JsonObject,
+  key: VerificationKey,
+): string | undefined | AuthFailure {
+  const claim = claims[NAMESPACE_CLAIM];
+  if (key.grants !== "trusted" || claim === undefined) return undefined;
+  if (typeof claim !== "string") return reject("claimsInvalid", `${NAMESPACE_CLAIM}: not a string`);
+  const problem = findNamespaceProblem(claim);
+  return problem === null ? claim : reject("claimsInvalid", `${NAMESPACE_CLAIM}: ${problem}`);
+}
+
 /** Returns the grants and limits of an identity whose only claims are `iss` and `sub`. */
 function accessOf({ policies }: AuthRules, iss: string, sub: string) {
   const claims = { iss, sub };
-  return { grants: grantsOfPolicies(policies, claims), limits: limitsOfPolicies(policies, claims) };
+  return {
+    ...confine(grantsOfPolicies(policies, claims), namespacesOfPolicies(policies, claims)),
+    limits: limitsOfPolicies(policies, claims),
+  };
 }
 
 /** Returns the keys that may verify a token. Configured keys never verify a login token. */
@@ -127,9 +143,10 @@ function keysFor(
 
 function resumeUser(identity: VerifiedIdentity, rules: AuthRules): VerifiedIdentity | AuthFailure {
   const { subject, credentialId } = identity;
+  const { namespace: _namespace, conflict: _conflict, ...unconfined } = identity;
   return findCredential(rules.policies.users, subject, credentialId) === undefined
     ? reject("passwordRemoved", "the user or its password was removed", subject)
-    : { ...identity, ...accessOf(rules, USER_ISSUER, subject) };
+    : { ...unconfined, ...accessOf(rules, USER_ISSUER, subject) };
 }
 
 function verifyToken(
@@ -157,8 +174,11 @@ function verifyToken(
   const ownGrants = grantsOfClaim(parsed.claims, key);
   if ("type" in ownGrants) return ownGrants;
   const grants = [...ownGrants, ...grantsOfPolicies(rules.policies, parsed.claims)];
-  const own = { grants, limits: limitsOfPolicies(rules.policies, parsed.claims) };
-  return { type: "identity", ...about, ...own };
+  const namespace = namespaceOfClaim(parsed.claims, key);
+  if (typeof namespace === "object") return namespace;
+  const own = confine(grants, [namespace, ...namespacesOfPolicies(rules.policies, parsed.claims)]);
+  const clientLimits = limitsOfPolicies(rules.policies, parsed.claims);
+  return { type: "identity", ...about, ...own, limits: clientLimits };
 }
 
 /** Checks the times of a verified token, and renews it if it's from a login. */

@@ -1,0 +1,49 @@
+/**
+ * Confines an identity to a namespace. Every way to authenticate passes its grants through
+ * `confine`, so the authorizer checks full keys and needs no knowledge of namespaces.
+ */
+import { NAMESPACE_BYTES_MAX, prefixEnd } from "@kvcluster/protocol";
+import type { KeyGrant } from "./grants.ts";
+
+/** The part of an identity that its namespace determines. */
+export interface Confinement {
+  /** The grants, on full keys. */
+  readonly grants: readonly KeyGrant[];
+  readonly namespace?: string;
+  /** Why the identity has no grants. It's logged with each denial, and not sent to the client. */
+  readonly conflict?: string;
+}
+
+/** Returns what is wrong with a namespace, or null. */
+export function findNamespaceProblem(namespace: string): string | null {
+  if (namespace === "") return "a namespace must not be empty";
+  if (!namespace.isWellFormed()) return "a namespace is not well-formed Unicode";
+  return Buffer.byteLength(namespace) > NAMESPACE_BYTES_MAX
+    ? `a namespace has more than ${NAMESPACE_BYTES_MAX} bytes`
+    : null;
+}
+
+/**
+ * Makes all grants of an identity relative to its namespace, and removes `admin` from them. An
+ * identity with two different namespaces gets no grants.
+ *
+ * @param namespaces those of its token, its user and each matching policy; undefined for none
+ */
+export function confine(
+  grants: readonly KeyGrant[],
+  namespaces: readonly (string | undefined)[],
+): Confinement {
+  const [namespace, other] = new Set(namespaces.filter((one) => one !== undefined));
+  if (namespace === undefined) return { grants };
+  if (other !== undefined) {
+    const names = `${JSON.stringify(namespace)} and ${JSON.stringify(other)}`;
+    return { grants: [], namespace, conflict: `it has two namespaces, ${names}: remove one` };
+  }
+  const prefix = Buffer.from(namespace);
+  const confined = grants.map(({ start, end, verbs }) => ({
+    start: Buffer.concat([prefix, start]),
+    end: end.length === 0 ? prefixEnd(prefix) : Buffer.concat([prefix, end]),
+    verbs: new Set([...verbs].filter((verb) => verb !== "admin")),
+  }));
+  return { grants: confined.filter(({ verbs }) => verbs.size > 0), namespace };
+}
