@@ -3,7 +3,7 @@
  * tokens are short-lived and grant only what was requested. It reads no files.
  */
 import { createSecretKey } from "node:crypto";
-import { type KvClaim, verbs } from "@kvcluster/protocol";
+import { type KvClaim, NAMESPACE_BYTES_MAX, NAMESPACE_CLAIM, verbs } from "@kvcluster/protocol";
 import jwt from "jsonwebtoken";
 import { KVClientError } from "./errors.ts";
 
@@ -25,6 +25,8 @@ export interface MintOptions {
   readonly ttlSeconds: number;
   /** The `kv` claim. If omitted, the token has what the nodes' policies grant its subject. */
   readonly grants?: KvClaim;
+  /** A key prefix that the token sees as the whole store. Its grants are relative to it. */
+  readonly namespace?: string;
   /** The `iss` claim. Defaults to "kvcluster". */
   readonly issuer?: string;
   /** The `aud` claim. Defaults to "kvcluster". */
@@ -45,13 +47,16 @@ function findGrantProblem(grants: KvClaim): string | null {
 }
 
 function findProblem(options: MintOptions): string | null {
-  const { secret, subject, issuer, audience, keyId, ttlSeconds, grants } = options;
+  const { secret, subject, issuer, audience, keyId, ttlSeconds, grants, namespace } = options;
   if (secret.byteLength < SECRET_BYTES_MIN) {
     return `the secret has ${secret.byteLength} bytes, at least ${SECRET_BYTES_MIN} are needed`;
   }
-  const names = Object.entries({ subject, issuer, audience, keyId });
+  const names = Object.entries({ subject, issuer, audience, keyId, namespace });
   const empty = names.find(([, name]) => name === "");
   if (empty !== undefined) return `the ${empty[0]} is empty`;
+  if (Buffer.byteLength(namespace ?? "") > NAMESPACE_BYTES_MAX) {
+    return `the namespace has more than ${NAMESPACE_BYTES_MAX} bytes`;
+  }
   if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1 || ttlSeconds > TTL_SECONDS_MAX) {
     return `a life of ${ttlSeconds} s is not between 1 s and ${TTL_SECONDS_MAX} s`;
   }
@@ -65,8 +70,9 @@ function findProblem(options: MintOptions): string | null {
 export function mintToken(options: MintOptions): string {
   const problem = findProblem(options);
   if (problem !== null) throw new KVClientError("CREDENTIALS", { message: problem });
-  const { secret, subject, ttlSeconds, grants, keyId } = options;
-  const token = jwt.sign(grants === undefined ? {} : { kv: grants }, createSecretKey(secret), {
+  const { secret, subject, ttlSeconds, grants, namespace, keyId } = options;
+  const claims = { kv: grants, [NAMESPACE_CLAIM]: namespace };
+  const token = jwt.sign(claims, createSecretKey(secret), {
     algorithm: "HS256",
     subject,
     expiresIn: ttlSeconds,

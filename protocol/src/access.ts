@@ -154,6 +154,7 @@ export const accessResponseSchema = jsonObject(
     subject: text("The token's `sub` claim, or empty if it has none"),
     issuer: Type.String(),
     expiresAt: Type.String({ format: "date-time", description: "When the token expires" }),
+    namespace: Type.Optional(namespaceSchema),
     grants: Type.Array(grant, {
       description: "The token's own grants and those of matching policies",
     }),

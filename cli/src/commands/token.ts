@@ -11,6 +11,7 @@ const verbs: readonly Verb[] = ["read", "write", "admin"];
 
 interface TokenFlags {
   readonly prefix?: readonly string[];
+  readonly namespace?: string;
   readonly verbs: string;
   readonly ttl: string;
   readonly subject: string;
@@ -41,8 +42,8 @@ async function token(
 ): Promise<void> {
   const secretFile = session.flags.secretFile ?? session.streams.env["KV_SECRET_FILE"];
   if (secretFile === undefined) throw new UsageError("--secret-file is required to create a token");
-  const { subject, issuer, audience } = flags;
-  for (const [name, text] of Object.entries({ subject, issuer, audience })) {
+  const { subject, issuer, audience, namespace } = flags;
+  for (const [name, text] of Object.entries({ subject, issuer, audience, namespace })) {
     assertNamed(`--${name}`, text);
   }
   const grants = grantsOf(flags, session.currentPrefix);
@@ -52,6 +53,7 @@ async function token(
     subject: flags.subject,
     ttlSeconds: parseDuration(flags.ttl, "--ttl"),
     grants,
+    ...(namespace === undefined ? {} : { namespace }),
     ...(flags.issuer === undefined ? {} : { issuer: flags.issuer }),
     ...(flags.audience === undefined ? {} : { audience: flags.audience }),
   });
@@ -68,6 +70,7 @@ export function addTokenCommand(program: Command, streams: CliStreams): void {
       "prefix of the keys that it can access; may be repeated (default: every key)",
       collect,
     )
+    .option("--namespace <prefix>", "prefix that it sees as the whole store; --prefix is inside it")
     .option("--verbs <verbs>", `any of ${verbs.join(",")}`, "read,write")
     .option("--ttl <time>", "how long it is valid: 90s, 15m, 12h, 30d", "1h")
     .option("--subject <name>", "subject of the token, for logs and policies", "kv")

@@ -8,6 +8,7 @@ import { ApiError } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
 import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/grants.ts";
+import { relativeRange } from "./policies/namespaces.ts";
 import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
 import type { LogIn } from "./users/login.ts";
 
@@ -75,7 +76,8 @@ function findMissing(identity: VerifiedIdentity, permission: Permission): string
       ? !allowsKey(grants, verb, range.start)
       : !allowsRange(grants, verb, { start: range.start, end: range.end }),
   );
-  return rejected === undefined ? null : `needs "${verb}" on ${showRange(rejected)}`;
+  if (rejected === undefined) return null;
+  return `needs "${verb}" on ${showRange(relativeRange(rejected, identity.namespace))}`;
 }
 
 /** Authorizes with `verifier`; rejections are reported to `failures`. */
@@ -131,7 +133,10 @@ export function createTokenAuthorizer(options: {
       const notAfterMs =
         login === undefined ? identity.notAfterMs : verifier.renewals.notAfterMs(login);
       if (grants.length === 0) forbid(identity, "read", "grants nothing");
-      return { notAfterMs, grants: grants.map(toGrant) };
+      return {
+        notAfterMs,
+        grants: grants.map((one) => toGrant(relativeRange(one, identity.namespace))),
+      };
     },
   };
 }

@@ -37,6 +37,11 @@ export type Access = Verb | "readOrWrite" | "token" | "public";
 /** What each API method declares for admission control, such as the access that it needs. */
 export interface MethodRules {
   readonly access: Access;
+  /**
+   * Set if the method confines a client to its namespace. Otherwise such a client is rejected. It's
+   * the access that the client needs, or true if that's `access`. See api/namespaces.test.ts.
+   */
+  readonly inNamespace?: Access | true | undefined;
   /** Whether the call streams nothing, only responses, or both requests and responses. */
   readonly streams: "nothing" | "responses" | "both";
   /**
@@ -276,6 +281,9 @@ export class AdmittedCall {
     if (version === this.#version && !this.#rules.isOpenEnded) return this.identity;
     const identity = gate.resume(this.identity, this.#source.peer) ?? this.#authenticate();
     if (version === this.#version) return this.identity;
+    if (identity.namespace !== this.identity.namespace) {
+      throw new ApiError("TOKEN_INVALID", "The client's namespace has changed. Call again.");
+    }
     this.#checkAccess(identity);
     clients.updateLimits(identity);
     [this.identity, this.#version] = [identity, version];
@@ -484,12 +492,20 @@ export class AdmittedCall {
   }
 
   #checkAccess(identity: Identity): void {
-    const { access } = this.#rules;
+    const access = identity.namespace === undefined ? this.#rules.access : this.#namespaceAccess();
     if (access === "token" || access === "public") return;
     const { gate } = this.#shared;
     const caller = { identity, peer: this.#source.peer };
     if (access !== "readOrWrite") gate.authorizeVerb(caller, access);
     else if (!gate.hasVerb(identity, "write")) gate.authorizeVerb(caller, "read");
+  }
+
+  /** Returns the access that a client in a namespace needs. It never has `admin`. */
+  #namespaceAccess(): Access {
+    const { access, inNamespace = "admin" } = this.#rules;
+    const needed = inNamespace === true ? access : inNamespace;
+    // An identity with two namespaces has no grants, and must not see the leases of either.
+    return needed === "token" ? "readOrWrite" : needed;
   }
 
   #receive(bytes: number): Promise<void> | undefined {

@@ -65,7 +65,7 @@ export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
 export { Semaphore, ShardSemaphores } from "./limits/semaphore.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
-export type { AppliedEvent, Change } from "./watch/changes.ts";
+export type { AppliedEvent, ClientChange } from "./watch/changes.ts";
 export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";
 export type { EventBatch, EventSource, WatchEncoder, WatchStream } from "./watch/stream.ts";

@@ -140,7 +140,7 @@ async function authenticate(
   return { header: toHeader(gate.positionFor({ identity })), token };
 }
 
-const forClients = { access: "token", holds: "keys" } as const;
+const forClients = { access: "token", inNamespace: true, holds: "keys" } as const;
 const forAdmins = { access: "admin", holds: "keys" } as const;
 
 export const clusterMethods: Readonly<Record<string, Method>> = {

@@ -247,8 +247,8 @@ async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesRespo
   return { header: toHeader(positionOf(call)), leases };
 }
 
-const writes = { access: "write", holds: "keys", mutates: true } as const;
-const reads = { access: "token", holds: "keys" } as const;
+const writes = { access: "write", inNamespace: true, holds: "keys", mutates: true } as const;
+const reads = { access: "token", inNamespace: true, holds: "keys" } as const;
 
 export const leaseMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Lease/LeaseGrant": unary([LeaseGrantRequest, LeaseGrantResponse], grant, writes),

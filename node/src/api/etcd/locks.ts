@@ -115,8 +115,8 @@ async function observe(
   }
 }
 
-const reads = { access: "read", holds: "keys" } as const;
-const writes = { access: "write", holds: "values", mutates: true } as const;
+const reads = { access: "read", inNamespace: true, holds: "keys" } as const;
+const writes = { access: "write", inNamespace: true, holds: "values", mutates: true } as const;
 /** Settings of the Lock and Campaign methods: they count as writes and have no deadline. */
 const waits = { ...writes, isOpenEnded: true };
 

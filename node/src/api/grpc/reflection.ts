@@ -58,7 +58,7 @@ export function withReflection(methods: Methods): Methods {
         );
       }
     },
-    { access: "token", holds: "keys", streams: "both", isOpenEnded: true },
+    { access: "token", inNamespace: true, holds: "keys", streams: "both", isOpenEnded: true },
   );
   return {
     ...methods,

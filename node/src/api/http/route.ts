@@ -61,7 +61,7 @@ export type Method = "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 
 export interface RouteOptions<Query extends TProperties, Body>
   extends Pick<BodyRules, "emptyBody" | "jsonBytesMax" | "partsLimit">,
-    Partial<Pick<MethodRules, "isOpenEnded" | "isLogin">> {
+    Partial<Pick<MethodRules, "isOpenEnded" | "isLogin" | "inNamespace">> {
   readonly method: Method;
   /** The route's path in fastify's syntax, such as `/v1/cluster/members/:id`. */
   readonly url: string;
@@ -135,6 +135,7 @@ export function route<Query extends TProperties, Body>(options: RouteOptions<Que
     path,
     name: `${method} ${path}`,
     access,
+    inNamespace: options.inNamespace,
     streams: options.streams ?? "nothing",
     isOpenEnded: options.isOpenEnded ?? false,
     isLogin: options.isLogin,

@@ -13,7 +13,8 @@ import { type Action, ApiError, type RulesFilter } from "../../service/index.ts"
 import type { VerificationKey } from "../tokens/keys.ts";
 import { type AuthRules, CERTIFICATE_ISSUER } from "../tokens/verifier.ts";
 import { allowsEverything, allowsKey, type KeyGrant, toGrant } from "./grants.ts";
-import { type CompiledPolicy, matchesPolicy } from "./policies.ts";
+import { confine } from "./namespaces.ts";
+import { type CompiledPolicy, matchesPolicy, namespacesOfPolicies } from "./policies.ts";
 
 function describeKey({
   name,
@@ -107,11 +108,21 @@ export function effectiveRules(
   const issuers = issuer === undefined ? undefined : [issuer].flat();
   const policies = rules.policies.policies.flatMap((policy): PolicyInForce[] => {
     if (claims !== null && !matchesPolicy(policy, claims)) return [];
-    const grants = policy.grants.filter((grant) => action === null || allows(grant, action));
+    const { name, match, namespace, limits } = policy;
+    const scope = claims === null ? [namespace] : namespacesOfPolicies(rules.policies, claims);
+    const grants = policy.grants.filter(
+      (grant) =>
+        action === null || confine([grant], scope).grants.some((one) => allows(one, action)),
+    );
     if (action !== null && grants.length === 0) return [];
     const warning = findUnmatchableReason(policy, rules, issuers);
-    const { name, match, limits } = policy;
-    const shown = { name, match, grants: grants.map(toGrant), limits };
+    const shown = {
+      name,
+      match,
+      ...(namespace && { namespace }),
+      grants: grants.map(toGrant),
+      limits,
+    };
     return [warning === null ? shown : { ...shown, warning }];
   });
   const keys = rules.keys.filter(

@@ -3,6 +3,7 @@
  * `confine`, so the authorizer checks full keys and needs no knowledge of namespaces.
  */
 import { NAMESPACE_BYTES_MAX, prefixEnd } from "@kvcluster/protocol";
+import type { KeyRange } from "../../service/index.ts";
 import type { KeyGrant } from "./grants.ts";
 
 /** The part of an identity that its namespace determines. */
@@ -46,4 +47,13 @@ export function confine(
     verbs: new Set([...verbs].filter((verb) => verb !== "admin")),
   }));
   return { grants: confined.filter(({ verbs }) => verbs.size > 0), namespace };
+}
+
+/** Returns a range or grant within a namespace as the namespace's clients see it. */
+export function relativeRange<R extends KeyRange>(range: R, namespace: string | undefined): R {
+  if (namespace === undefined) return range;
+  // The end of the namespace is as long as its prefix, so it becomes the open end.
+  const prefixBytes = Buffer.byteLength(namespace);
+  const { start, end } = range;
+  return { ...range, start: start.subarray(prefixBytes), end: end?.subarray(prefixBytes) ?? null };
 }

@@ -87,7 +87,8 @@ function idStartOf(identity: Identity): Buffer {
 }
 
 function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
-  const name = JSON.stringify([identity?.issuer, identity?.subject, key]);
+  const scope = identity?.namespace === undefined ? [] : [identity.namespace];
+  const name = JSON.stringify([identity?.issuer, identity?.subject, key, ...scope]);
   const id = hash("sha256", name, "buffer").subarray(0, ID_BYTES);
   if (identity !== null) id.set(idStartOf(identity));
   return id;
@@ -142,7 +143,7 @@ export class IdempotentWriter {
     for (let attempts = 1; ; attempts += 1) {
       let hold: Hold;
       try {
-        hold = await this.#quotas.hold(replica, command, timed().deadlineMs);
+        hold = await this.#quotas.hold(replica, command, timed());
       } catch (error) {
         if (codeOf(error) !== "QUOTA_EXCEEDED") throw error;
         const result = await this.reject(replica, timed(), "QUOTA_EXCEEDED");

@@ -14,6 +14,8 @@ import type { Leases } from "../lease/leases.ts";
 import type { LeaseUse } from "../lease/rights.ts";
 import type { Proposal } from "../limits/quotas.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
+import { type Namespace, namespaceOf } from "../namespace/namespace.ts";
+import { toFullPut, toFullWrite } from "../namespace/requests.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import {
@@ -138,7 +140,12 @@ export class Keys {
    * CONDITION_FAILED, KEY_NOT_FOUND, RANGE_TOO_LARGE, LEASE_NOT_FOUND, LEASE_FULL, QUOTA_EXCEEDED,
    * IDEMPOTENCY_KEY_REUSED; for a compaction REVISION_COMPACTED, REVISION_IN_FUTURE
    */
-  async write<W extends Write>(caller: Caller, write: W): Promise<ResultOf<W["type"]>> {
+  async write<W extends Write>(caller: Caller, request: W): Promise<ResultOf<W["type"]>> {
+    const namespace = namespaceOf(caller.identity);
+    if (namespace !== null && request.type === "compact") {
+      return this.#toResult(request, await this.#skipCompaction(caller, request.revision));
+    }
+    const write: Write = namespace === null ? request : toFullWrite(namespace, request, this.#limits);
     checkSizes(write, this.#limits);
     const replica = this.#gate.authorize(caller, permissionsFor(write));
     const leases = leasesOf(write);
@@ -148,7 +155,7 @@ export class Keys {
     try {
       const repeated =
         leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
-      return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, write)));
+      return this.#toResult(request, repeated ?? (await this.#propose(caller, replica, write)));
     } finally {
       uploads.release(caller.identity, operationsBytes);
     }
@@ -162,9 +169,11 @@ export class Keys {
    */
   async putWithTtl(
     caller: Caller,
-    put: Extract<Write, { readonly type: "put" }>,
+    request: Extract<Write, { readonly type: "put" }>,
     ttlMs: number,
   ): Promise<ResultOf<"put"> & { readonly lease: bigint }> {
+    const namespace = namespaceOf(caller.identity);
+    const put = namespace === null ? request : toFullPut(namespace, request, this.#limits);
     checkSizes(put, this.#limits);
     const replica = this.#gate.authorize(caller, permissionsFor(put));
     const { identity, peer, deadlineMs } = caller;
@@ -198,24 +207,30 @@ export class Keys {
    * STALENESS_EXCEEDED
    */
   async get(caller: Caller, request: GetRequest): Promise<GetResult> {
-    const { key, revision, stale } = request;
+    const { revision, stale } = request;
+    const namespace = namespaceOf(caller.identity);
+    const key = namespace?.toKey(request.key, this.#limits) ?? request.key;
     checkKey(key, this.#limits);
     const replica = this.#gate.authorize(caller, [
       { verb: "read", ranges: [{ start: key, end: null }] },
     ]);
     if (revision === null && stale === null) {
       const read = await replica.get(key, caller.deadlineMs);
-      return { found: this.#stored(key, read.record), revision: read.revision, age: null };
+      return {
+        found: this.#stored(key, read.record, namespace),
+        revision: read.revision,
+        age: null,
+      };
     }
     const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
     if (revision === null) {
       const { records, revision } = await replica.getMany([key]);
-      return { found: this.#stored(key, records[0]), revision, age };
+      return { found: this.#stored(key, records[0], namespace), revision, age };
     }
     const past = await replica.getAt(key, toRevision(revision), "visible");
     if (past.type === "failed") throw rejectionOf(past.code, past.revision);
     const record = past.type === "found" ? past.record : undefined;
-    return { found: this.#stored(key, record), revision: past.revision, age };
+    return { found: this.#stored(key, record, namespace), revision: past.revision, age };
   }
 
   /**
@@ -229,7 +244,9 @@ export class Keys {
     request: RangeRequest,
     format: (page: RangePage) => Promise<T>,
   ): Promise<T> {
-    const { start, end, from, revision, stale, keysOnly, counts, delimiter } = request;
+    const { revision, stale, keysOnly, counts, delimiter } = request;
+    const namespace = namespaceOf(caller.identity);
+    const { start, end, from } = namespace === null ? request : this.#boundsIn(namespace, request);
     const { pageBytesMax, pageItemsDefault, pageItemsMax } = this.#limits;
     const countMax = counts === "all" ? Number.MAX_SAFE_INTEGER : this.#limits.countMax;
     for (const key of [start, end, delimiter]) if (key) checkKeyLength(key, this.#limits);
@@ -257,7 +274,8 @@ export class Keys {
       if (result.type === "failed") throw rejectionOf(result.code, result.revision);
       const count = counts ? { keys: result.count, isTruncated: result.count >= countMax } : null;
       const rows = result.rows.map((row) => toRow(this.#sealer, row));
-      return await format({ ...result, rows, count, age });
+      const page = { ...result, rows, count, age };
+      return await format(namespace === null ? page : pageIn(namespace, page));
     });
   }
 
@@ -267,7 +285,9 @@ export class Keys {
    *
    * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, STALENESS_EXCEEDED
    */
-  async select(caller: Caller, query: RangeQuery, consistency: Consistency): Promise<Selection> {
+  async select(caller: Caller, request: RangeQuery, consistency: Consistency): Promise<Selection> {
+    const range = namespaceOf(caller.identity)?.toRange(request.range, this.#limits);
+    const query = range === undefined ? request : { ...request, range };
     checkRange(query.range, this.#limits);
     const replica = isEmptySpan(query.range)
       ? this.#gate.authorizeNoKeys(caller)
@@ -281,6 +301,30 @@ export class Keys {
     };
     const revision = consistency.revision === null ? null : toRevision(consistency.revision);
     return new Selection(new ReadView(this.#reads, reader, { revision, window: "visible" }), query);
+  }
+
+  /** Translates a page's bounds. Groups begin after `start`, so an empty one is just the prefix. */
+  #boundsIn(
+    namespace: Namespace,
+    { start, end, from }: RangeRequest,
+  ): Pick<RangeRequest, "start" | "end" | "from"> {
+    checkKeyLength(start, this.#limits, namespace.prefix.length);
+    return {
+      start: namespace.prefixed(start),
+      end: namespace.toEnd(end, this.#limits),
+      from: namespace.toStart(from, this.#limits),
+    };
+  }
+
+  /**
+   * Acknowledges a compaction from a namespace, and removes nothing: all namespaces share one
+   * history. It succeeds even if the store has compacted further, which isn't this client's doing.
+   */
+  async #skipCompaction(caller: Caller, compactRevision: Revision): Promise<Proposed> {
+    this.#gate.authorizeVerb(caller, "write");
+    const revision = toRevision((await this.#gate.newestPositionFor(caller)).revision);
+    if (compactRevision > revision) throw rejectionOf("REVISION_IN_FUTURE", revision);
+    return { result: { type: "compacted", revision, compactRevision }, isRepeated: false };
   }
 
   /** Encrypts and proposes a write that is already authorized. */
@@ -319,8 +363,18 @@ export class Keys {
     return { result, isRepeated: true };
   }
 
-  #stored(key: Uint8Array, record: KvRecord | undefined): StoredKey | null {
+  #stored(
+    key: Uint8Array,
+    record: KvRecord | undefined,
+    namespace: Namespace | null,
+  ): StoredKey | null {
     if (record === undefined) return null;
-    return { metadata: record, value: lazyValue(this.#sealer, key, record.value) };
+    const metadata = namespace?.fromMetadata(record) ?? record;
+    return { metadata, value: lazyValue(this.#sealer, key, record.value) };
   }
+}
+
+function pageIn(namespace: Namespace, page: RangePage): RangePage {
+  const rows = page.rows.map((row) => namespace.fromRow(row));
+  return { ...page, rows, groups: page.groups.map((group) => namespace.fromKey(group)) };
 }

@@ -3,18 +3,21 @@ import type { LimitsConfig } from "../../config/index.ts";
 import type { KeySpan, RangeLimits } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 
-/** @throws ApiError INVALID_KEY, KEY_TOO_LARGE */
-export function checkKey(key: Uint8Array, limits: LimitsConfig): void {
+/**
+ * @param prefixBytes the size of the client's namespace, which counts against the limit
+ * @throws ApiError INVALID_KEY, KEY_TOO_LARGE
+ */
+export function checkKey(key: Uint8Array, limits: LimitsConfig, prefixBytes = 0): void {
   if (key.length === 0) throw new ApiError("INVALID_KEY", "the key is empty");
-  checkLength(key, limits.keyBytesMax);
+  checkLength(key, limits.keyBytesMax - prefixBytes);
 }
 
 /** How many bytes a range bound may exceed the key size limit by, as clients append to keys. */
 const BOUND_SUFFIX_BYTES_MAX = 256;
 
 /** Checks the length of a range bound or prefix. @throws ApiError KEY_TOO_LARGE */
-export function checkKeyLength(bound: Uint8Array, { keyBytesMax }: LimitsConfig): void {
-  checkLength(bound, keyBytesMax + BOUND_SUFFIX_BYTES_MAX);
+export function checkKeyLength(bound: Uint8Array, limits: LimitsConfig, prefixBytes = 0): void {
+  checkLength(bound, limits.keyBytesMax + BOUND_SUFFIX_BYTES_MAX - prefixBytes);
 }
 
 /** Checks a single key, or both bounds of a range. @throws ApiError INVALID_KEY, KEY_TOO_LARGE */

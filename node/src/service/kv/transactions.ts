@@ -36,6 +36,8 @@ import type { Leases } from "../lease/leases.ts";
 import { clientKey } from "../limits/clients.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
 import { Semaphore } from "../limits/semaphore.ts";
+import { namespaceOf } from "../namespace/namespace.ts";
+import { toFullTransaction } from "../namespace/requests.ts";
 import { toOrder } from "../watch/changes.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import { type KeyOfRange, type ReadOptions, ReadView } from "./read-view.ts";
@@ -225,6 +227,19 @@ export class Transactions {
   }
 
   #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
+    const namespace = namespaceOf(caller.identity);
+    if (namespace === null) return this.#runOnFullKeys(caller, request, responder);
+    const { limits } = this.#options;
+    return Promise.try(() =>
+      this.#runOnFullKeys(caller, toFullTransaction(namespace, request, limits), responder),
+    );
+  }
+
+  #runOnFullKeys<T>(
+    caller: Caller,
+    request: TransactionRequest,
+    responder: Responder<T>,
+  ): Promise<T> {
     // A stored result and an audit entry must be a transaction's.
     const isPlain = caller.idempotency === undefined && !this.#gate.isAudited;
     const put = isPlain && this.#options.tasks.hasTime ? toConditionalPut(request) : null;

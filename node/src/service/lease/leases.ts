@@ -1,17 +1,12 @@
 /**
  * Leases, for every API, with the semantics of etcd's Lease service. rights.ts decides who may use
- * a lease.
+ * a lease. A client in a namespace sees only the leases that were created in it. `findDenied` and
+ * `discard` take stored lease IDs, and the other methods the client's (`Namespace.swapLease`).
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LimitsConfig } from "../../config/index.ts";
-import {
-  type Command,
-  type CommandResult,
-  fromBound,
-  type Lease,
-  NO_LEASE,
-} from "../../kv/index.ts";
+import { type Command, type CommandResult, fromBound, type Lease } from "../../kv/index.ts";
 import { type LeaseQuery, type LeaseRow, type ReplicaPort, tolerate } from "../../replica/index.ts";
 import { ApiError, codeOf } from "../api-error.ts";
 import type { Caller, Gate, ShardAccess } from "../gate.ts";
@@ -21,7 +16,8 @@ import { rejectionOf } from "../kv/writes.ts";
 import { ClientWindows } from "../limits/client-windows.ts";
 import { type Clients, clientKey } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
-import { decodeOwner, encodeOwner } from "./owner.ts";
+import { CHOSEN_LEASES_END, namespaceOf } from "../namespace/namespace.ts";
+import { decodeOwner, encodeOwner, isCreatedIn } from "./owner.ts";
 import { PrefixSet } from "./prefix-set.ts";
 import {
   findDenial,
@@ -57,10 +53,23 @@ const ANY_SHARD = -1;
 
 /** Generated lease IDs have 53 bits, so that JavaScript clients can treat them as numbers. */
 const ID_BITS = 53;
+const GENERATED_END = 2n ** BigInt(ID_BITS);
+const IDS_END = 2n ** 64n;
 
 function newId(): bigint {
   const id = BigInt.asUintN(ID_BITS, randomBytes(8).readBigUInt64BE());
-  return id === NO_LEASE ? newId() : id;
+  return id < CHOSEN_LEASES_END ? newId() : id;
+}
+
+/** Translates a lease ID from the caller's to the stored one, or back. */
+function swapLease({ identity }: Caller, id: bigint): bigint {
+  return namespaceOf(identity)?.swapLease(id) ?? id;
+}
+
+/** Whether a lease exists for the caller, which a lease of another namespace doesn't. */
+function isVisible({ identity }: Caller, lease: LeaseRow | undefined): lease is LeaseRow {
+  const namespace = namespaceOf(identity);
+  return lease !== undefined && (namespace === null || isCreatedIn(lease.owner, namespace.id));
 }
 
 async function findEnded(replica: ReplicaPort, ids: readonly bigint[]): Promise<readonly bigint[]> {
@@ -69,6 +78,8 @@ async function findEnded(replica: ReplicaPort, ids: readonly bigint[]): Promise<
 }
 
 const KEYS_PER_PAGE = 256;
+/** A list reads at least this many leases at once, as most may belong to other clients. */
+const LEASES_PER_PAGE_MIN = 256;
 /** The memory that a listed key takes in addition to its bytes. */
 const KEY_OVERHEAD_BYTES = 64;
 /** Maximum renewals and TTL queries in flight per client. One stream can send thousands. */
@@ -122,12 +133,25 @@ export class Leases {
    *
    * @param lease its ID; null: a random one below 2^53
    * @returns the ID
-   * @throws ApiError LEASE_EXISTS, LIMIT_REACHED, TOO_MANY_LEASES, or ReplicaError
+   * @throws ApiError LEASE_EXISTS, LIMIT_REACHED, TOO_MANY_LEASES, INVALID_PARAMETER, or
+   * ReplicaError
    */
   async grant(caller: Caller, lease: bigint | null, ttlMs: number): Promise<bigint> {
+    // All namespaces share the larger IDs, so LEASE_EXISTS would reveal another one's lease.
+    if (caller.identity?.namespace !== undefined && (lease ?? 0n) >= CHOSEN_LEASES_END) {
+      const remedy = "choose a smaller one, or let the store choose";
+      throw new ApiError(
+        "INVALID_PARAMETER",
+        `a lease ID in a namespace must be below 2^32: ${remedy}`,
+      );
+    }
+    const id = lease === null ? newId() : swapLease(caller, lease);
+    return swapLease(caller, await this.#grantWithinLimit(caller, id, ttlMs));
+  }
+
+  async #grantWithinLimit(caller: Caller, id: bigint, ttlMs: number): Promise<bigint> {
     const replica = this.#gate.authorizeLeases(caller);
     const { identity } = caller;
-    const id = lease ?? newId();
     const grant = () => this.#grant(replica, caller, { id, ttlMs });
     if (identity === null) return await grant();
     try {
@@ -172,7 +196,9 @@ export class Leases {
       .filter(Boolean)
       .join(" at ");
     const client = caller.identity === null ? "" : clientKey(caller.identity);
-    const owner = encodeOwner({ writable: this.#prefixes(caller, "write"), name }, client);
+    const namespace = namespaceOf(caller.identity)?.id;
+    const writable = this.#prefixes(caller, "write");
+    const owner = encodeOwner({ writable, name, namespace }, client);
     const owned: Lease = { ttlMs, owner };
     const { leasesMax } = this.#limits;
     const command: Command = { type: "grantLease", lease: id, ...owned, leasesMax };
@@ -181,6 +207,10 @@ export class Leases {
     if (result.type === "granted") return result.lease;
     if (result.type !== "failed") throw new Error(`granting a lease returned ${result.type}`);
     if (result.code !== "TOO_MANY_LEASES") throw rejectionOf(result.code, result.revision);
+    if (namespace !== undefined) {
+      const detail = "this client has its share of the leases";
+      throw new ApiError(result.code, `${detail}: revoke some, or give several keys one lease`);
+    }
     const { leases } = await replica.summary();
     const share = leases < leasesMax ? "this client has its share of the leases: " : "";
     const detail = `${share}the cluster has ${leases} leases`;
@@ -205,7 +235,8 @@ export class Leases {
    * @returns a lower bound on its remaining time in ms, counted from the call
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
-  async renew(caller: Caller, id: bigint): Promise<number> {
+  async renew(caller: Caller, lease: bigint): Promise<number> {
+    const id = swapLease(caller, lease);
     const replica = await this.#authorize(caller, id);
     return await this.#query(replica, { lease: id, renews: true }, caller);
   }
@@ -218,7 +249,9 @@ export class Leases {
    * includes every write acknowledged before the call
    * @throws ApiError FORBIDDEN, DEADLINE_EXCEEDED, or ReplicaError
    */
-  renewAll(caller: Caller, ids: readonly bigint[]): Promise<Renewals> {
+  renewAll(caller: Caller, leases: readonly bigint[]): Promise<Renewals> {
+    const namespace = namespaceOf(caller.identity);
+    const ids = namespace === null ? leases : leases.map((id) => namespace.swapLease(id));
     return this.#queries.run(
       { ...caller, identity: ownerOf(caller), size: ids.length },
       (deadlineMs) => this.#renewAll({ ...caller, deadlineMs }, ids),
@@ -258,13 +291,14 @@ export class Leases {
    */
   async get(
     caller: Caller,
-    id: bigint,
+    wanted: bigint,
     { withKeys }: { readonly withKeys: boolean },
   ): Promise<LeaseDetails> {
+    const id = swapLease(caller, wanted);
     const replica = this.#gate.authorizeNoKeys(caller);
     await replica.readBarrier(caller.deadlineMs);
     const [lease] = await replica.getLeases([id]);
-    if (lease === undefined) throw rejectionOf("LEASE_NOT_FOUND", 0);
+    if (!isVisible(caller, lease)) throw rejectionOf("LEASE_NOT_FOUND", 0);
     const remainingMs = await this.#query(replica, { lease: id, renews: false }, caller);
     await replica.readBarrier(caller.deadlineMs);
     const keys = withKeys ? await this.#readableKeys(caller, replica, id) : [];
@@ -292,7 +326,9 @@ export class Leases {
           from = Buffer.concat([last, Buffer.alloc(1)]);
         }
       }
-      return keys;
+      const namespace = namespaceOf(caller.identity);
+      if (namespace === null) return keys;
+      return keys.map((key) => namespace.fromKey(key)).filter(({ length }) => length > 0);
     } finally {
       this.#memory.responses.release(caller.identity, heldBytes);
     }
@@ -304,7 +340,8 @@ export class Leases {
    * @returns the revision of the deletion and the number of deleted keys
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
-  async revoke(caller: Caller, id: bigint): Promise<{ revision: number; deleted: number }> {
+  async revoke(caller: Caller, wanted: bigint): Promise<{ revision: number; deleted: number }> {
+    const id = swapLease(caller, wanted);
     const replica = await this.#authorize(caller, id);
     const [lease] = await replica.getLeases([id]);
     const propose = (deadlineMs: number) =>
@@ -327,6 +364,24 @@ export class Leases {
    * @throws ApiError DEADLINE_EXCEEDED, or ReplicaError
    */
   async list(caller: Caller, from: bigint, max: number): Promise<readonly LeaseRow[]> {
+    const namespace = namespaceOf(caller.identity);
+    if (namespace === null) return await this.#list(caller, { from, end: IDS_END }, max);
+    // The chosen IDs come first, although they're stored after the generated ones.
+    const { leaseBlock } = namespace;
+    const block = { from: leaseBlock + from, end: leaseBlock + CHOSEN_LEASES_END };
+    const chosen = await this.#list(caller, block, max);
+    const rest = { from: from < CHOSEN_LEASES_END ? CHOSEN_LEASES_END : from, end: GENERATED_END };
+    const generated = await this.#list(caller, rest, max - chosen.length);
+    return [...chosen.map((one) => ({ ...one, id: namespace.swapLease(one.id) })), ...generated];
+  }
+
+  /** Lists the caller's leases with stored IDs in [from, end). */
+  async #list(
+    caller: Caller,
+    { from, end }: { readonly from: bigint; readonly end: bigint },
+    max: number,
+  ): Promise<readonly LeaseRow[]> {
+    if (from >= end || max === 0) return [];
     const endsAtMs = performance.now() + caller.deadlineMs;
     const replica = this.#gate.authorizeNoKeys(caller);
     await replica.readBarrier(caller.deadlineMs);
@@ -335,17 +390,19 @@ export class Leases {
       return await replica.listLeases(from, max);
     }
     const visible: LeaseRow[] = [];
+    const pageMax = Math.max(max, LEASES_PER_PAGE_MIN);
     const use = { client: ownerOf(caller), shards: replica.shards && ANY_SHARD };
     for (let next = from; performance.now() < endsAtMs && !caller.call?.isClosed; ) {
       const last = await this.#memory.pages.runOn(use, caller.deadlineMs, async () => {
         await this.#nextSlice(ownerOf(caller));
-        const page = await replica.listLeases(next, max);
-        const shown = await Promise.all(page.map((one) => this.#isListed(replica, one, readable)));
-        visible.push(...page.filter((_, at) => shown[at]));
-        return page[max - 1];
+        const page = await replica.listLeases(next, pageMax);
+        const own = page.filter((one) => one.id < end && isVisible(caller, one));
+        const shown = await Promise.all(own.map((one) => this.#isListed(replica, one, readable)));
+        visible.push(...own.filter((_, at) => shown[at]));
+        return page[pageMax - 1];
       });
-      if (last === undefined || visible.length >= max) return visible.slice(0, max);
-      next = last.id + 1n;
+      next = last === undefined ? end : last.id + 1n;
+      if (next >= end || visible.length >= max) return visible.slice(0, max);
     }
     throw new ApiError("DEADLINE_EXCEEDED", "timed out while skipping other clients' leases");
   }
@@ -384,7 +441,7 @@ export class Leases {
     let patience: Promise<false> | undefined;
     const checks = Array.from(byLease, async ([id, own], at) => {
       const lease = leases[at];
-      if (lease === undefined) {
+      if (!isVisible(caller, lease)) {
         denied.set(id, rejectionOf("LEASE_NOT_FOUND", 0));
         return;
       }

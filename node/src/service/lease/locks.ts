@@ -23,7 +23,9 @@ import type { KeyOfRange } from "../kv/read-view.ts";
 import type { ClientTransaction } from "../kv/transaction-request.ts";
 import type { TransactionResult, Transactions } from "../kv/transactions.ts";
 import { clientKey } from "../limits/clients.ts";
-import type { Change } from "../watch/changes.ts";
+import { changeIn } from "../namespace/events.ts";
+import { namespaceOf } from "../namespace/namespace.ts";
+import type { ClientChange } from "../watch/changes.ts";
 import { pagesFrom, type WatchRequest } from "../watch/cursor.ts";
 import type { Watches } from "../watch/hub.ts";
 
@@ -321,7 +323,8 @@ export class Locks {
 
   /** Checks write access to a lock waiter's key, and returns the replica that stores it. */
   #ownerOf(caller: Caller, key: Uint8Array): ReplicaPort {
-    return this.#gate.authorize(caller, [{ verb: "write", ranges: [{ start: key, end: null }] }]);
+    const start = namespaceOf(caller.identity)?.prefixed(key) ?? key;
+    return this.#gate.authorize(caller, [{ verb: "write", ranges: [{ start, end: null }] }]);
   }
 
   #run(caller: Caller, transaction: ClientTransaction): Promise<TransactionResult> {
@@ -351,15 +354,21 @@ export class Locks {
   }
 
   /** Yields a watch's changes. @throws the signal's reason if the client disconnects */
-  async *#changes({ caller, signal }: Waiter, request: WatchRequest): AsyncGenerator<Change, void> {
+  async *#changes(
+    { caller, signal }: Waiter,
+    request: WatchRequest,
+  ): AsyncGenerator<ClientChange, void> {
     const watch = await this.#options.watches.open(caller(), request);
+    const namespace = namespaceOf(watch.identity);
     const close = (): void => watch.close();
     signal.addEventListener("abort", close);
     try {
       for (;;) {
         signal.throwIfAborted();
         const page = await watch.next({ ...caller(), deadlineMs: RECHECK_MS });
-        for await (const { changes } of pagesFrom(page)) yield* changes;
+        for await (const { changes } of pagesFrom(page)) {
+          for (const change of changes) yield changeIn(namespace, change);
+        }
       }
     } finally {
       signal.removeEventListener("abort", close);

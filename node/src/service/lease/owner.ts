@@ -1,10 +1,12 @@
-/** Encodes and decodes `Lease.owner`: the creator's name and the prefixes it could write. */
+/** Encodes and decodes `Lease.owner`: the creator's name, namespace and writable prefixes. */
 import { hash } from "node:crypto";
 import { creatorOf, withCreator } from "../../kv/index.ts";
 import { PrefixSet } from "./prefix-set.ts";
 
 /** Separates the prefixes from the name in a lease's owner string. No Latin-1 prefix has it. */
 const SEPARATOR = "\u241e";
+/** Encloses the ID of the creator's namespace, if it has one, before the prefixes. */
+const NAMESPACE_MARK = "\u2402";
 const NAME_CHARS_MAX = 200;
 
 export interface Owner {
@@ -12,16 +14,29 @@ export interface Owner {
   readonly writable: PrefixSet;
   /** The creator's subject and address, for display. Empty for an imported lease. */
   readonly name: string;
+  /** The `Namespace.id` of the lease's creator. */
+  readonly namespace?: string | undefined;
 }
 
 /** @param client the `clientKey` of the client whose lease limit this lease counts against */
-export function encodeOwner({ writable, name }: Owner, client: string): string {
+export function encodeOwner({ writable, name, namespace }: Owner, client: string): string {
   const shortName = name.slice(0, NAME_CHARS_MAX).toWellFormed();
   const creator = hash("sha256", client, "base64");
-  return withCreator(creator, `${writable.encode()}${SEPARATOR}${shortName}`);
+  const scope = namespace === undefined ? "" : marked(namespace);
+  return withCreator(creator, `${scope}${writable.encode()}${SEPARATOR}${shortName}`);
 }
 
-export function decodeOwner(text: string): Owner {
-  const [prefixes = "", ...name] = creatorOf(text).description.split(SEPARATOR);
+export function decodeOwner(text: string): Omit<Owner, "namespace"> {
+  const [access = "", ...name] = creatorOf(text).description.split(SEPARATOR);
+  const prefixes = access.slice(access.lastIndexOf(NAMESPACE_MARK) + 1);
   return { writable: PrefixSet.decode(prefixes), name: name.join(SEPARATOR) };
+}
+
+/** Whether a client of the namespace with this ID created the lease with this owner. */
+export function isCreatedIn(text: string, namespace: string): boolean {
+  return creatorOf(text).description.startsWith(marked(namespace));
+}
+
+function marked(namespace: string): string {
+  return `${NAMESPACE_MARK}${namespace}${NAMESPACE_MARK}`;
 }

@@ -260,10 +260,11 @@ export class Clients {
   }
 
   /** Limits a client's share of all requests in flight. @throws ApiError OVERLOADED */
-  #checkShare({ requests }: ClientUsage): void {
+  #checkShare({ identity, requests }: ClientUsage): void {
     const { requestsInFlightMax } = this.#options;
     if (requests < REQUESTS_PER_FREE_SLOT * (requestsInFlightMax - this.#requests)) return;
-    const own = `this client has ${requests} of ${this.#requests} requests in flight`;
+    const all = identity.namespace === undefined ? ` of ${this.#requests}` : "";
+    const own = `this client has ${requests}${all} requests in flight`;
     const why = `limits.requestsInFlightMax is ${requestsInFlightMax}, and the rest is for others`;
     throw new ApiError("OVERLOADED", `${own}; ${why}`);
   }
@@ -368,8 +369,9 @@ function describe(client: ClientUsage): LimitedClient {
 }
 
 /** Returns a client's unique key. A length prefix prevents collisions between issuers. */
-export function clientKey({ issuer, subject }: Identity): string {
-  return `${issuer.length} ${issuer}${subject}`;
+export function clientKey({ issuer, subject, namespace }: Identity): string {
+  const name = `${issuer.length} ${issuer}${subject}`;
+  return namespace === undefined ? name : `in ${namespace.length} ${namespace}${name}`;
 }
 
 const limitWords: Readonly<Record<ClientLimitName, string>> = {

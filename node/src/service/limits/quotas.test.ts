@@ -6,6 +6,8 @@ import type { PrefixUsage, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import { type Proposal, Quotas } from "./quotas.ts";
 
+const caller = { identity: null, deadlineMs: 1000 };
+
 function put(key: string, value: string) {
   return { type: "put", key: bytes(key), value: bytes(value) } as const;
 }
@@ -30,7 +32,7 @@ function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage
       }),
     }),
   } as unknown as ReplicaPort;
-  const hold = (command: Proposal) => quotas.hold(reader, command, 1000);
+  const hold = (command: Proposal) => quotas.hold(reader, command, caller);
   return { quotas, hold, meter };
 }
 
@@ -111,7 +113,7 @@ test("the quota check for a batch reads from each shard only once, even if the k
     return { records: keys.slice(0, end < 0 ? undefined : end).map((value) => ({ value })) };
   };
   const operations = Array.from({ length: 100 }, (_, at) => put(`${at % 2}/${at}`, ""));
-  await quotas.hold({ getMany } as unknown as ReplicaPort, { type: "batch", operations }, 1000);
+  await quotas.hold({ getMany } as unknown as ReplicaPort, { type: "batch", operations }, caller);
   assert.equal(reads, 2);
 });
 

@@ -22,6 +22,7 @@ import {
 } from "../../kv/index.ts";
 import type { ReplicaPort } from "../../replica/index.ts";
 import { ApiError, codeOf } from "../api-error.ts";
+import type { Caller } from "../gate.ts";
 import type { StoreUsage } from "./store-usage.ts";
 
 interface Amount {
@@ -152,8 +153,12 @@ export class Quotas {
    * Reserves quota for the data that a command stores.
    * @throws ApiError QUOTA_EXCEEDED, OVERLOADED, or ReplicaError
    */
-  async hold(reader: Reader, command: Proposal, deadlineMs: number): Promise<Hold> {
-    const endsAtMs = performance.now() + deadlineMs;
+  async hold(
+    reader: Reader,
+    command: Proposal,
+    caller: Pick<Caller, "identity" | "deadlineMs">,
+  ): Promise<Hold> {
+    const endsAtMs = performance.now() + caller.deadlineMs;
     const stored = this.#storedBy(operationsOf(command));
     if (stored.every((need) => this.#fits(need, STALE_MARGIN))) return this.#reserve(stored);
     const rules = stored.map(({ rule }) => rule);
@@ -174,7 +179,8 @@ export class Quotas {
         if (short !== undefined && isCurrent) {
           const { ended, seen } = short.rule;
           const isCertain = ended.keys === seen.keys && ended.bytes === seen.bytes;
-          if (isCertain || refreshes >= REFRESHES_MAX) throw this.#exceeded(short);
+          if (isCertain || refreshes >= REFRESHES_MAX)
+            throw this.#exceeded(short, caller.identity?.namespace);
         }
       } else if (isCurrent) return this.#reserve(stored);
       await this.#refresh(rules, reader, Math.max(1, endsAtMs - performance.now()));
@@ -232,8 +238,12 @@ export class Quotas {
     return this.#store.usage[at] ?? none;
   }
 
-  #exceeded(need: Need): ApiError {
+  #exceeded(need: Need, namespace = ""): ApiError {
     const { quota } = need.rule;
+    if (!quota.prefix.startsWith(namespace)) {
+      return new ApiError("QUOTA_EXCEEDED", "a quota that this namespace shares is used up");
+    }
+    const prefix = quota.prefix.slice(namespace.length);
     const used = this.#usageOf(need.rule);
     const described = (["keys", "bytes"] as const).flatMap((unit) => {
       const max = quota[unit];
@@ -241,7 +251,7 @@ export class Quotas {
         ? []
         : [`${used[unit]} of ${max} ${unit}, and this write adds ${need[unit]}`];
     });
-    const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
+    const name = prefix === "" ? "the store" : `the prefix ${JSON.stringify(prefix)}`;
     // If the stored data doesn't exceed the quota, the error blames the writes in flight.
     const usage = described.join("; ") || "no quota left because of writes in flight";
     return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);

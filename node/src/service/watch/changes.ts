@@ -121,6 +121,12 @@ export class Change {
   }
 }
 
+/** A change as an API encodes it. Its keys are relative to the client's namespace. */
+export type ClientChange = Pick<
+  Change,
+  "type" | "key" | "revision" | "created" | "shards" | "current" | "previous"
+>;
+
 /** A put or delete whose records are in memory. */
 export interface AppliedEvent {
   readonly type: "put" | "delete";

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { PassThrough } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import type { Grant, Problem } from "@kvcluster/protocol";
+import { type Grant, NAMESPACE_CLAIM, type Problem } from "@kvcluster/protocol";
 import type { InjectOptions, LightMyRequestResponse } from "fastify";
 import { pino } from "pino";
 import { createHttpServer } from "../../../src/api/http/create.ts";
@@ -31,7 +31,7 @@ export interface TestApi extends AsyncDisposable {
   /** The result codes of the finished requests. */
   readonly finished: string[];
   /** Returns an Authorization header with these grants, or with all permissions by default. */
-  bearer(grants?: readonly Grant[], subject?: string): string;
+  bearer(grants?: readonly Grant[], subject?: string, namespace?: string): string;
   /** Sends a request with an all-permissions token, unless `headers.authorization` is given. */
   send(options: InjectOptions): Promise<LightMyRequestResponse>;
 }
@@ -117,10 +117,14 @@ export async function makeApiWith(
     logger,
     certificate,
   });
-  const bearer = (grants: readonly Grant[] = everything, sub = "test"): string => {
+  const bearer = (
+    grants: readonly Grant[] = everything,
+    sub = "test",
+    namespace?: string,
+  ): string => {
     const seconds = Math.floor(Date.now() / 1000);
     const claims = { iss: ISSUER, aud: AUDIENCE, sub, exp: seconds + 600, kv: grants };
-    return `Bearer ${signToken({ algorithm: "HS256", secret }, claims)}`;
+    return `Bearer ${signToken({ algorithm: "HS256", secret }, { ...claims, [NAMESPACE_CLAIM]: namespace })}`;
   };
   const everyone = bearer();
   return {

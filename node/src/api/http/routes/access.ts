@@ -82,6 +82,7 @@ export const accessRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/access",
     access: "token",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "Get the permissions of this request's token",

@@ -190,6 +190,7 @@ export const kvRoutes: readonly Route[] = [
     method: "GET",
     url: KEY_ROUTE_PATH,
     access: "read",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "Read a key",
@@ -204,6 +205,7 @@ export const kvRoutes: readonly Route[] = [
     method: "HEAD",
     url: KEY_ROUTE_PATH,
     access: "read",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "Read a key's metadata",
@@ -218,6 +220,7 @@ export const kvRoutes: readonly Route[] = [
     method: "PUT",
     url: KEY_ROUTE_PATH,
     access: "write",
+    inNamespace: true,
     mutates: true,
     schema: {
       summary: "Write a key. With If-Match or If-None-Match, this is a compare-and-set",
@@ -233,6 +236,7 @@ export const kvRoutes: readonly Route[] = [
     method: "DELETE",
     url: KEY_ROUTE_PATH,
     access: "write",
+    inNamespace: true,
     mutates: true,
     schema: {
       summary: "Delete a key. Responds with 404 if it doesn't exist",

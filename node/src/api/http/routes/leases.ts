@@ -73,6 +73,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/leases",
     access: "write",
+    inNamespace: true,
     mutates: true,
     schema: {
       summary: "Grant a lease",
@@ -86,6 +87,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/leases",
     access: "token",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "List the leases whose keys the caller may read",
@@ -98,6 +100,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/leases/:id",
     access: "token",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "Get a lease's remaining time, and those of its keys that the caller may read",
@@ -110,6 +113,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/leases/:id/renew",
     access: "write",
+    inNamespace: true,
     // Renewals are safe to retry: an expired lease stays expired, and a repeat changes nothing.
     mutates: false,
     schema: {
@@ -124,6 +128,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "DELETE",
     url: "/v1/leases/:id",
     access: "write",
+    inNamespace: true,
     mutates: true,
     schema: {
       summary: "Revoke a lease and delete its keys, in one revision",

@@ -92,6 +92,7 @@ export const maintenanceRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/compact",
     access: "admin",
+    inNamespace: "write",
     mutates: true,
     schema: {
       summary: "Discard the history before a revision",

@@ -196,6 +196,7 @@ export const rangeRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/kv",
     access: "read",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "List the keys of a range. All pages are read at one revision",
@@ -208,6 +209,7 @@ export const rangeRoutes: readonly Route[] = [
     method: "DELETE",
     url: "/v1/kv",
     access: "write",
+    inNamespace: true,
     mutates: true,
     schema: {
       summary: "Delete all keys of a range, in one revision",

@@ -200,6 +200,7 @@ export const transactionRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/batch",
     access: "write",
+    inNamespace: true,
     partsLimit: ({ batchOperationsMax }) => ({
       // Limit the JSON elements to the outer object, its list, and five for each operation.
       partsMax: 2 + 5 * batchOperationsMax,
@@ -218,6 +219,7 @@ export const transactionRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/txn",
     access: "readOrWrite",
+    inNamespace: true,
     partsLimit: ({ batchOperationsMax }) => ({
       // Cap the JSON size at that of four full batches, to leave room for comparisons and branches.
       partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,

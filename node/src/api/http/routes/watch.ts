@@ -15,7 +15,7 @@ import {
   type AdmittedCall,
   ApiError,
   type AppliedEvent,
-  type Change,
+  type ClientChange,
   type EventBatch,
   type KeyRange,
   keyToJson,
@@ -94,7 +94,7 @@ function progressOf(revision: number): string {
 }
 
 async function encodeChange(
-  change: Change,
+  change: ClientChange,
   withPrevious: boolean,
   queue: TaskQueue,
 ): Promise<string> {
@@ -119,16 +119,16 @@ function toJson({ type, key, created, current, previous }: AppliedEvent): string
 class TextCache {
   static readonly #encodings = new ShardSemaphores(ENCODINGS_MAX);
   readonly #withPrevious: boolean;
-  readonly #texts = new WeakMap<Change, Promise<string>>();
+  readonly #texts = new WeakMap<ClientChange, Promise<string>>();
   /** The memory used by each change whose JSON text is cached for watches, oldest first. */
-  readonly #sizes = new Map<Change, number>();
+  readonly #sizes = new Map<ClientChange, number>();
   #bytes = 0;
 
   constructor(withPrevious: boolean) {
     this.#withPrevious = withPrevious;
   }
 
-  get(change: Change, queue: TaskQueue): Promise<string> {
+  get(change: ClientChange, queue: TaskQueue): Promise<string> {
     const cached = this.#texts.get(change);
     if (cached !== undefined) return cached;
     const encoding = this.#encode(change, queue);
@@ -136,7 +136,7 @@ class TextCache {
     return encoding;
   }
 
-  async #encode(change: Change, queue: TaskQueue): Promise<string> {
+  async #encode(change: ClientChange, queue: TaskQueue): Promise<string> {
     let isCached = false;
     try {
       const text = await TextCache.#encodings.run(change.shards, () =>
@@ -151,7 +151,7 @@ class TextCache {
   }
 
   /** Caches a text and evicts the oldest, since the watch hub may keep thousands of changes. */
-  #add(change: Change, bytes: number): void {
+  #add(change: ClientChange, bytes: number): void {
     this.#sizes.set(change, bytes);
     this.#bytes += bytes;
     for (const [oldest, size] of this.#sizes) {
@@ -274,6 +274,7 @@ export const watchRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/watch",
     access: "read",
+    inNamespace: true,
     streams: "responses",
     isOpenEnded: true,
     mutates: false,
