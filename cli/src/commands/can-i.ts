@@ -36,9 +36,10 @@ function describeGrants(grants: readonly Grant[]): string {
     .join("; ");
 }
 
-function describePolicy({ name, grants, warning }: PolicyInForce): string {
+function describePolicy({ name, namespace, grants, warning }: PolicyInForce): string {
   const suffix = warning === undefined ? "" : ` (${warning})`;
-  return `policy ${name} grants ${describeGrants(grants)}${suffix}`;
+  const scope = namespace === undefined ? "" : ` in the namespace ${show(Buffer.from(namespace))}`;
+  return `policy ${name} grants ${describeGrants(grants)}${scope}${suffix}`;
 }
 
 /** Describes the trusted signing keys. Tokens that are signed with them need no policy. */

@@ -59,8 +59,8 @@ class Client {
   }
 
   /** Returns the client's keys and leases. */
-  async dump(prefix = ""): Promise<unknown> {
-    const { items } = await this.send(`GET /v1/kv?prefix=${prefix}`);
+  async dump(): Promise<unknown> {
+    const { items } = await this.send("GET /v1/kv?prefix=");
     return [items, (await this.send("GET /v1/leases")).leases];
   }
 
@@ -158,7 +158,7 @@ function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
     "PUT /v1/kv/{key}": paths("/v1/kv/new?lease=7", "/v1/kv/a?lease=5", "/v1/kv/"),
     "DELETE /v1/kv/{key}": paths("/v1/kv/a", "/v1/kv/none", "/v1/kv/"),
     "GET /v1/kv": paths(
-      ...["", "limit=2&count=true", "prefix=&delimiter=/", "prefix=b/&delimiter=/", "start=b"]
+      ...["prefix=", "prefix=&limit=2&count=true", "prefix=&delimiter=/", "prefix=b/&delimiter=/", "start=b"]
         .concat("end=%00", "prefix=%ff")
         .map((query) => `/v1/kv?${query}`),
     ),
@@ -171,7 +171,7 @@ function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
         { type: "get", key: "", prefix: true },
       ],
     }),
-    "GET /v1/watch": paths("/v1/watch?previous=true", `/v1/watch?previous=true&revision=${at}`),
+    "GET /v1/watch": paths("/v1/watch?prefix=&previous=true", `/v1/watch?prefix=&previous=true&revision=${at}`),
     "POST /v1/leases": bodies({ id: "8", ttlMs: 60_000 }, { id: "7", ttlMs: 60_000 }),
     "GET /v1/leases": paths("/v1/leases", "/v1/leases?from=8", `/v1/leases?from=${2n ** 63n}`),
     ...{ "GET /v1/leases/{id}": leasePaths(), "DELETE /v1/leases/{id}": leasePaths() },
@@ -197,7 +197,7 @@ async function addNeighbors(node: TestNode): Promise<() => Promise<unknown>> {
   }
   for (const key of ["tenant", NAMESPACE, "z"]) await admin.send(`PUT /v1/kv/${key}`, "secret");
   return async () => {
-    const { items } = await admin.send("GET /v1/kv");
+    const { items } = await admin.send("GET /v1/kv?prefix=");
     const outside = items.filter(({ key }: { key: string }) => !/^tenant\/./s.test(key));
     const lease = (await admin.send("GET /v1/leases/5")).status;
     return [outside, lease, ...(await Promise.all(neighbors.map((one) => one.dump())))];
@@ -331,7 +331,7 @@ test("watches in and outside a namespace each get their own form of a shared eve
   const admin = new Client(node, node.bearer());
   const { revision } = await admin.send("PUT /v1/kv/a/b/key", "x");
   const samples = [
-    [named("GET /v1/watch"), { path: `/v1/watch?revision=${revision}` }],
+    [named("GET /v1/watch"), { path: `/v1/watch?prefix=&revision=${revision}` }],
     [named("/Watch"), { message: watchOf("\0", "\0", { startRevision: BigInt(revision) }) }],
   ] as const;
   const clients = [admin, Client.in(node, "a/"), Client.in(node, "a/b/")];
@@ -397,7 +397,7 @@ test("a stream ends when its client's namespace changes", async () => {
   using directory = makeDirectory();
   const path = directory.write("policies", policiesIn("red/"));
   await using node = await startApis(`--auth.policiesFile=${path}`);
-  const call = node.call(named("GET /v1/watch"), node.bearer([], "app"), { path: "/v1/watch" });
+  const call = node.call(named("GET /v1/watch"), node.bearer([], "app"), { path: "/v1/watch?prefix=" });
   await call.head;
   directory.write("policies", policiesIn("r"));
   await node.auth.reload();

@@ -1,10 +1,12 @@
 /**
  * Sends the same random requests to a real etcd and to three nodes, and compares whole responses,
  * errors and watch events. `make test-long` sends 100,000. `REQUESTS=n` sets another number.
- * It does the same with three shards that keep moving, and compares revisions by their order.
+ * It does the same with three shards that keep moving, and in a namespace with a noisy neighbor,
+ * and then compares revisions by their order.
  */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { mintToken, readSecret } from "@kvcluster/client";
 import type { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
 import type { TestCall } from "../../../../node/testing/api/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../../../node/testing/api/grpc/requests.ts";
@@ -107,14 +109,19 @@ interface Adapter<M extends keyof Methods> {
 class Comparison {
   readonly counts = { requests: 0, errors: 0, events: 0 };
   readonly #random = new Random(seed);
-  readonly #requests = new Requests(this.#random);
+  readonly #requests: Requests;
+  readonly #compacts: boolean;
   readonly #etcd: GrpcClient;
   readonly #nodes: readonly GrpcClient[];
   readonly #revisions: Revisions;
   #node: GrpcClient;
 
-  constructor(etcd: GrpcClient, nodes: readonly GrpcClient[], revisions: Revisions) {
-    this.#revisions = revisions;
+  constructor(etcd: GrpcClient, nodes: readonly GrpcClient[], store: Store) {
+    const [first = assert.fail()] = nodes;
+    this.#revisions = store.hasGaps ? new RankedRevisions(first) : sameRevisions;
+    this.#requests = new Requests(this.#random, store.isInNamespace);
+    // A compaction in a namespace removes nothing.
+    this.#compacts = store.isInNamespace !== true;
     this.#etcd = etcd;
     this.#nodes = nodes;
     this.#node = this.#random.pick(nodes);
@@ -139,6 +146,7 @@ class Comparison {
     assertSame(revisions.toEtcd(ours), etcds, watches);
     this.counts.events += Object.values(watchers[0].byWatch).flat().length;
     await this.#moveTo(this.#random.pick(this.#nodes));
+    if (!this.#compacts) return;
     const revision = this.#requests.someRevision();
     const compacted = await this.#both("Compact", { revision, physical: false });
     if (compacted !== null) this.#requests.compactRevision = revision;
@@ -242,6 +250,7 @@ interface Store {
   readonly nodes: readonly TestNode[];
   readonly token: string;
   readonly hasGaps: boolean;
+  readonly isInNamespace?: boolean;
 }
 
 async function compare(t: TestContext, store: Store, requestsMin: number): Promise<void> {
@@ -251,8 +260,7 @@ async function compare(t: TestContext, store: Store, requestsMin: number): Promi
   const nodes = store.nodes.map(({ etcdAddress }) =>
     clients.use(new GrpcClient(`http://${etcdAddress}`, metadata)),
   );
-  const revisions = store.hasGaps ? new RankedRevisions(nodes[0] ?? assert.fail()) : sameRevisions;
-  const comparison = new Comparison(etcd, nodes, revisions);
+  const comparison = new Comparison(etcd, nodes, store);
   while (comparison.counts.requests < requestsMin) await comparison.round();
   const { requests, errors, events } = comparison.counts;
   t.diagnostic(`${requests} requests, ${errors} of them rejected by both; ${events} events`);
@@ -278,3 +286,51 @@ test(`so do ${SHARDED_REQUESTS} on three shards that keep moving`, { timeout: 7_
     await compare(t, { nodes, token, hasGaps: true }, SHARDED_REQUESTS);
   });
 });
+
+/** Sends random writes with the same keys and lease IDs as the test's. Returns how many succeed. */
+async function makeNoise(client: GrpcClient, signal: AbortSignal): Promise<number> {
+  const requests = new Requests(new Random(seed + 1), true);
+  const calls = [
+    () => client.call("LeaseGrant", { ID: requests.lease(), TTL }),
+    () => client.call("Put", requests.put()),
+    () => client.call("Txn", requests.transaction()),
+    () => client.call("Put", requests.put()),
+    () => client.call("DeleteRange", requests.delete()),
+    () => client.call("LeaseRevoke", { ID: requests.lease() }),
+    () => client.call("Compact", { revision: requests.revision, physical: false }),
+  ];
+  let successes = 0;
+  while (!signal.aborted) {
+    for (const call of calls) {
+      const response = await call().catch(() => null);
+      requests.revision = response?.header?.revision ?? requests.revision;
+      if (response !== null) successes += 1;
+    }
+  }
+  return successes;
+}
+
+const NAMESPACE = "tenant/";
+// A namespace counts against the size of a key.
+const limits = { ...options.settings.limits, keyBytesMax: 4096 + NAMESPACE.length };
+
+test(
+  `so do ${SHARDED_REQUESTS} in a namespace with a noisy neighbor`,
+  { timeout: 7_200_000 },
+  onCluster(
+    async ({ nodes, secrets }, t) => {
+      const secret = await readSecret(secrets.tokenSecret);
+      const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
+      const tokenIn = (namespace: string): string =>
+        mintToken({ secret, subject: "app", ttlSeconds: 7200, grants, namespace });
+      // The neighbor's keys directly follow the namespace.
+      using neighbor = new GrpcClient(`http://${nodes[0]?.etcdAddress}`, { token: tokenIn("tenant0") });
+      const done = new AbortController();
+      const noise = makeNoise(neighbor, done.signal);
+      const store = { nodes, token: tokenIn(NAMESPACE), hasGaps: true, isInNamespace: true };
+      await compare(t, store, SHARDED_REQUESTS).finally(() => done.abort());
+      assert.ok((await noise) > 10, "the neighbor does too little");
+    },
+    { ...options, nodes: isLong ? 3 : 1, settings: { limits } },
+  ),
+);

@@ -28,6 +28,8 @@ export const CUTS: readonly string[] = ["a/", "b", "a/2"];
 const BOUNDS = [...KEYS, ...["\0", "\0", "a/", `${LONGEST}\0`, "d"].map(toBytes)];
 const VALUES = ["", "\0", "x", "x", "y", "\xff", "z".repeat(2000)].map(toBytes);
 const LEASES = [1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)];
+/** A client in a namespace can choose only smaller IDs. */
+const NAMESPACE_LEASES = [1n, 2n, 3n, 2n ** 31n, 2n ** 32n - 1n];
 const NONE = toBytes("");
 
 export class Requests {
@@ -35,13 +37,15 @@ export class Requests {
   revision = 1n;
   compactRevision = 0n;
   readonly #random: Random;
+  readonly #leases: readonly bigint[];
 
-  constructor(random: Random) {
+  constructor(random: Random, isInNamespace = false) {
+    this.#leases = isInNamespace ? NAMESPACE_LEASES : LEASES;
     this.#random = random;
   }
 
   lease(): bigint {
-    return this.#random.pick(LEASES);
+    return this.#random.pick(this.#leases);
   }
 
   value(): Uint8Array {
