@@ -16,11 +16,15 @@ import type {
   MoveRequest,
   NodeIdentity,
   RecoverShardsRequest,
+  RoleInfo,
+  RoleRequest,
   ShardingRequest,
   ShardsResponse,
+  UserInfo,
+  UserRequest,
   Verb,
 } from "@kvcluster/protocol";
-import { encodeKeyQuery, MEMBER_NAME_PATTERN, verbs } from "@kvcluster/protocol";
+import { AUTH_NAME_PATTERN, encodeKeyQuery, MEMBER_NAME_PATTERN, verbs } from "@kvcluster/protocol";
 import {
   bytesRule,
   type Checks,
@@ -43,7 +47,11 @@ import {
   decodeIdentity,
   decodeKeyLocation,
   decodeLeader,
+  decodeRole,
+  decodeRoles,
   decodeShards,
+  decodeUser,
+  decodeUsers,
 } from "./http/decode-documents.ts";
 import type { HttpResponse } from "./http/exchange.ts";
 import type { CallOptions } from "./options.ts";
@@ -67,6 +75,16 @@ function timeRule(time: unknown): string | null {
 function memberPath(member: MemberRef): string {
   check("the member", member, memberRule);
   return `/v1/cluster/members/${member}`;
+}
+
+function nameRule(name: unknown): string | null {
+  const isName = typeof name === "string" && AUTH_NAME_PATTERN.test(name);
+  return isName ? null : "1 to 256 characters, without control characters";
+}
+
+function namedPath(collection: "users" | "roles", name: string): string {
+  check("the name", name, nameRule);
+  return `/v1/${collection}/${encodeURIComponent(name)}`;
 }
 
 /** Selects access rules. Without a field, all rules are selected. */
@@ -259,6 +277,108 @@ export class ClusterAdmin {
     return decodeAccessRules(
       await this.#requester.send({ kind: "read", method: "GET", path }, options),
     );
+  }
+
+  /**
+   * Returns all users, sorted by name.
+   *
+   * @example
+   * console.log(await client.admin.users());
+   */
+  async users(options: CallOptions = {}): Promise<readonly UserInfo[]> {
+    const call = { kind: "read", method: "GET", path: "/v1/users" } as const;
+    return decodeUsers(await this.#requester.send(call, options)).users;
+  }
+
+  /**
+   * Returns a user.
+   *
+   * @throws USER_NOT_FOUND.
+   * @example
+   * console.log(await client.admin.user("shop"));
+   */
+  async user(name: string, options: CallOptions = {}): Promise<UserInfo> {
+    const call = { kind: "read", method: "GET", path: namedPath("users", name) } as const;
+    return decodeUser(await this.#requester.send(call, options));
+  }
+
+  /**
+   * Creates or replaces a user. Repeating the call changes nothing.
+   *
+   * @param options.create Fails with USER_EXISTS instead of replacing a user.
+   * @throws ROLE_NOT_FOUND or TOO_MANY_USERS.
+   * @example
+   * await client.admin.putUser("shop", { roles: ["shop"] });
+   */
+  async putUser(
+    name: string,
+    user: UserRequest,
+    options: CallOptions & { readonly create?: boolean } = {},
+  ): Promise<UserInfo> {
+    check("the user", user, objectRule);
+    const call = callOptionsOf(options, { create: flagRule });
+    const path = `${namedPath("users", name)}${options.create ? "?create=true" : ""}`;
+    return decodeUser(await this.#send("PUT", { path, body: user }, call));
+  }
+
+  /**
+   * Deletes a user, which ends its tokens and streams.
+   *
+   * @throws USER_NOT_FOUND.
+   * @example
+   * await client.admin.deleteUser("shop");
+   */
+  async deleteUser(name: string, options: CallOptions = {}): Promise<void> {
+    await this.#send("DELETE", { path: namedPath("users", name), body: null }, options);
+  }
+
+  /**
+   * Returns all roles, sorted by name.
+   *
+   * @example
+   * console.log(await client.admin.roles());
+   */
+  async roles(options: CallOptions = {}): Promise<readonly RoleInfo[]> {
+    const call = { kind: "read", method: "GET", path: "/v1/roles" } as const;
+    return decodeRoles(await this.#requester.send(call, options)).roles;
+  }
+
+  /**
+   * Returns a role.
+   *
+   * @throws ROLE_NOT_FOUND.
+   * @example
+   * console.log(await client.admin.role("shop"));
+   */
+  async role(name: string, options: CallOptions = {}): Promise<RoleInfo> {
+    const call = { kind: "read", method: "GET", path: namedPath("roles", name) } as const;
+    return decodeRole(await this.#requester.send(call, options));
+  }
+
+  /**
+   * Creates or replaces a role. Repeating the call changes nothing.
+   *
+   * @throws TOO_MANY_USERS.
+   * @example
+   * await client.admin.putRole("shop", {
+   *   permissions: [{ key: "/shop/", prefix: true, verbs: ["read", "write"] }],
+   * });
+   */
+  async putRole(name: string, role: RoleRequest, options: CallOptions = {}): Promise<RoleInfo> {
+    check("the role", role, objectRule);
+    const path = namedPath("roles", name);
+    return decodeRole(await this.#send("PUT", { path, body: role }, options));
+  }
+
+  /**
+   * Deletes a role, and revokes it from all users.
+   *
+   * @throws ROLE_NOT_FOUND.
+   * @example
+   * await client.admin.deleteRole("shop");
+   */
+  async deleteRole(name: string, options: CallOptions = {}): Promise<void> {
+    await this.#send("DELETE", { path: namedPath("roles", name), body: null }, options);
   }
 
   /**

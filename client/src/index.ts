@@ -8,10 +8,13 @@ export type {
   KeyLocation,
   MoveRequest,
   MoveStatus,
+  Permission,
   RangeLoss,
   RestorablePeriod,
   RestorePoint,
   RestoreTestSummary,
+  RoleInfo,
+  RoleRequest,
   ShardAddress,
   ShardBackupStatus,
   ShardingRequest,
@@ -19,6 +22,8 @@ export type {
   ShardStatus,
   ShardsResponse,
   ShardUsage,
+  UserInfo,
+  UserRequest,
 } from "@kvcluster/protocol";
 export { KVStoreClient } from "./client.ts";
 export { type AccessQuestion, ClusterAdmin, type MemberRef } from "./cluster-admin.ts";

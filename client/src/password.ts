@@ -1,10 +1,10 @@
 /** Generates and hashes the passwords of users, for `kv users` and the operator. */
-import { randomBytes, scrypt } from "node:crypto";
-import { passwordHashFormat } from "@kvcluster/protocol";
+import { createHash, randomBytes, scrypt } from "node:crypto";
+import { PASSWORD_ID_CHARS, passwordHashFormat } from "@kvcluster/protocol";
 
 const SECRET_BYTES = 24;
 
-/** Returns a password of 64 hexadecimal digits, and its hash for the policies file. */
+/** Returns a password of 64 hexadecimal digits, and its hash. */
 export async function generatePassword(): Promise<{ password: string; hash: string }> {
   const salt = randomBytes(passwordHashFormat.saltBytes);
   const tag = salt.toString("hex", 0, passwordHashFormat.tagBytes);
@@ -12,7 +12,7 @@ export async function generatePassword(): Promise<{ password: string; hash: stri
   return { password, hash: await hashPassword(password, salt) };
 }
 
-/** Returns the hash of a password for the policies file. The default salt is random. */
+/** Returns the hash of a password. The default salt is random. */
 export function hashPassword(
   password: string,
   salt: Uint8Array = randomBytes(passwordHashFormat.saltBytes),
@@ -24,6 +24,11 @@ export function hashPassword(
       else reject(error);
     });
   });
+}
+
+/** Returns the ID under which a user's `passwordIds` list a hash. */
+export function passwordId(hash: string): string {
+  return createHash("sha256").update(hash).digest("hex").slice(0, PASSWORD_ID_CHARS);
 }
 
 function toBase64(bytes: Uint8Array): string {

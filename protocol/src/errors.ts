@@ -218,6 +218,34 @@ const accessErrors = {
       "had no effect.",
     action: "Retry after the time in Retry-After, or ask an administrator to raise the limit.",
   },
+  USER_NOT_FOUND: {
+    status: 404,
+    title: "No such user",
+    retryable: false,
+    meaning: "No user has this name.",
+    action: "List the users with GET /v1/users.",
+  },
+  USER_EXISTS: {
+    status: 409,
+    title: "User exists",
+    retryable: false,
+    meaning: "A user with this name already exists. Nothing was changed.",
+    action: "Choose another name, or change the existing user.",
+  },
+  ROLE_NOT_FOUND: {
+    status: 404,
+    title: "No such role",
+    retryable: false,
+    meaning: "No role has this name. Nothing was changed.",
+    action: "Create the role before you grant it. GET /v1/roles lists the roles.",
+  },
+  TOO_MANY_USERS: {
+    status: 409,
+    title: "Too many users or roles",
+    retryable: false,
+    meaning: "The users and roles would exceed their limit in number or size. Nothing was changed.",
+    action: "Delete unused users, roles or permissions.",
+  },
 } satisfies Readonly<Record<string, ErrorInfo>>;
 type AccessErrorCode = keyof typeof accessErrors;
 

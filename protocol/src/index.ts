@@ -226,16 +226,32 @@ export {
   transactionResponseSchema,
 } from "./transaction.ts";
 export {
+  AUTH_NAME_PATTERN,
   type LoginRequest,
   type LoginResponse,
   loginRequestSchema,
   loginResponseSchema,
   PASSWORD_HASH_PATTERN,
+  PASSWORD_ID_CHARS,
+  type Permission,
   passwordHashFormat,
+  ROOT_ROLE,
+  type RoleInfo,
+  type RoleList,
+  type RoleRequest,
+  roleInfoSchema,
+  roleListSchema,
+  roleRequestSchema,
   USER_ISSUER,
   USER_NAME_PATTERN,
   USER_PASSWORDS_MAX,
   type User,
+  type UserInfo,
+  type UserList,
+  type UserRequest,
+  userInfoSchema,
+  userListSchema,
+  userRequestSchema,
 } from "./users.ts";
 export { type WatchedChange, type WatchedRevision, watchedRevisionSchema } from "./watch.ts";
 export {

@@ -5,7 +5,7 @@ import { listItemSchema } from "./kv.ts";
 import { leaseOfPutField } from "./leases.ts";
 import { type DocumentOf, type JsonSchema, jsonObject, keyFields } from "./schema.ts";
 
-const rangeFields = {
+export const rangeFields = {
   ...keyFields,
   end: Type.Optional(text("Makes it a range up to this key, exclusive. Empty: no bound")),
   endBase64: Type.Optional(Type.String()),

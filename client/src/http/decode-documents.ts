@@ -48,12 +48,20 @@ import {
   parseEtag,
   putResponseSchema,
   type Readiness,
+  type RoleInfo,
+  type RoleList,
   readinessSchema,
+  roleInfoSchema,
+  roleListSchema,
   type ShardsResponse,
   type StateHash,
   shardsResponseSchema,
   stateHashSchema,
   transactionResponseSchema,
+  type UserInfo,
+  type UserList,
+  userInfoSchema,
+  userListSchema,
   type WatchedRevision,
   watchedRevisionSchema,
 } from "@kvcluster/protocol";
@@ -161,6 +169,10 @@ export const decodeBackupStatus: Decode<BackupStatus> = documentOf(
   "BackupStatus",
 );
 export const decodeShards: Decode<ShardsResponse> = documentOf(shardsResponseSchema, "shards");
+export const decodeUser: Decode<UserInfo> = documentOf(userInfoSchema, "shards");
+export const decodeUsers: Decode<UserList> = documentOf(userListSchema, "shards");
+export const decodeRole: Decode<RoleInfo> = documentOf(roleInfoSchema, "shards");
+export const decodeRoles: Decode<RoleList> = documentOf(roleListSchema, "shards");
 export const decodeKeyLocation: Decode<KeyLocation> = documentOf(keyLocationSchema, "KeyLocation");
 export const decodeClusterSecurity: Decode<ClusterSecurity> = documentOf(
   clusterSecuritySchema,
