@@ -169,10 +169,10 @@ export const decodeBackupStatus: Decode<BackupStatus> = documentOf(
   "BackupStatus",
 );
 export const decodeShards: Decode<ShardsResponse> = documentOf(shardsResponseSchema, "shards");
-export const decodeUser: Decode<UserInfo> = documentOf(userInfoSchema, "shards");
-export const decodeUsers: Decode<UserList> = documentOf(userListSchema, "shards");
-export const decodeRole: Decode<RoleInfo> = documentOf(roleInfoSchema, "shards");
-export const decodeRoles: Decode<RoleList> = documentOf(roleListSchema, "shards");
+export const decodeUser: Decode<UserInfo> = documentOf(userInfoSchema, "UserInfo");
+export const decodeUsers: Decode<UserList> = documentOf(userListSchema, "UserList");
+export const decodeRole: Decode<RoleInfo> = documentOf(roleInfoSchema, "RoleInfo");
+export const decodeRoles: Decode<RoleList> = documentOf(roleListSchema, "RoleList");
 export const decodeKeyLocation: Decode<KeyLocation> = documentOf(keyLocationSchema, "KeyLocation");
 export const decodeClusterSecurity: Decode<ClusterSecurity> = documentOf(
   clusterSecuritySchema,
