@@ -5,7 +5,6 @@
 import Type from "typebox";
 import { count, strict, text } from "./fields.ts";
 import { type DocumentOf, type JsonSchema, jsonObject } from "./schema.ts";
-import { userSchema } from "./users.ts";
 
 /**
  * What a grant allows. `read`: get, list. `write`: put, delete, batch, range delete. `admin`:
@@ -141,7 +140,6 @@ export type PolicyFile = DocumentOf<typeof policyFileSchema>;
 export const policyFileSchema = jsonObject(
   {
     policies: Type.Array(policy, { maxItems: 4096 }),
-    users: Type.Optional(Type.Array(userSchema, { maxItems: 1024 })),
     quotas: Type.Optional(Type.Array(quota, { maxItems: 64 })),
   },
   { title: "PolicyFile", ...strict },

@@ -239,6 +239,27 @@ const accessErrors = {
     meaning: "No role has this name. Nothing was changed.",
     action: "Create the role before you grant it. GET /v1/roles lists the roles.",
   },
+  ROLE_EXISTS: {
+    status: 409,
+    title: "Role exists",
+    retryable: false,
+    meaning: "A role with this name already exists. Only etcd's API returns this.",
+    action: "Choose another name, or change the existing role.",
+  },
+  ROLE_NOT_GRANTED: {
+    status: 409,
+    title: "Role not granted",
+    retryable: false,
+    meaning: "The user doesn't have the role to revoke. Only etcd's API returns this.",
+    action: "List the user's roles with `etcdctl user get`.",
+  },
+  PERMISSION_NOT_GRANTED: {
+    status: 409,
+    title: "Permission not granted",
+    retryable: false,
+    meaning: "The role has no permission with exactly this range. Only etcd's API returns this.",
+    action: "List the role's permissions with `etcdctl role get`.",
+  },
   TOO_MANY_USERS: {
     status: 409,
     title: "Too many users or roles",

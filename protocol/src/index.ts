@@ -248,7 +248,6 @@ export {
   USER_ISSUER,
   USER_NAME_PATTERN,
   USER_PASSWORDS_MAX,
-  type User,
   type UserInfo,
   type UserList,
   type UserRequest,

@@ -1,5 +1,7 @@
 /** Users and roles, the format of password hashes, and the login that returns a token. */
+
 import Type from "typebox";
+import { namespaceSchema } from "./access.ts";
 import { integer, strict, text } from "./fields.ts";
 import { type DocumentOf, jsonObject } from "./schema.ts";
 import { rangeFields } from "./transaction.ts";
@@ -37,20 +39,6 @@ export const passwordHashFormat = {
 export const PASSWORD_HASH_PATTERN: RegExp =
   /^\$scrypt\$ln=14,r=8,p=1\$[A-Za-z0-9+/]{22}\$[A-Za-z0-9+/]{43}$/;
 
-/** A user in the policies file. Policies grant its permissions. */
-export type User = DocumentOf<typeof userSchema>;
-export const userSchema = jsonObject(
-  {
-    name: Type.String({ pattern: USER_NAME_PATTERN.source }),
-    passwordHashes: Type.Array(Type.String({ pattern: PASSWORD_HASH_PATTERN.source }), {
-      minItems: 1,
-      maxItems: USER_PASSWORDS_MAX,
-      description: "The user's password hash, or two hashes during a rotation, the newer one first",
-    }),
-  },
-  strict,
-);
-
 /** The length of a password's ID: the start of the SHA-256 of its hash, in hexadecimal. */
 export const PASSWORD_ID_CHARS = 32;
 
@@ -59,13 +47,7 @@ const managedBy = Type.Optional(
 );
 const userFields = {
   roles: Type.Array(Type.String(), { description: "The names of the user's roles" }),
-  namespace: Type.Optional(
-    Type.String({
-      minLength: 1,
-      maxLength: 256,
-      description: "A prefix that the user sees as the whole store. Its roles are relative to it",
-    }),
-  ),
+  namespace: Type.Optional(namespaceSchema),
   managedBy,
 };
 

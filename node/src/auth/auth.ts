@@ -166,7 +166,7 @@ function loginTtlMs({ loginLifetimeMs, tokenLifetimeMaxMs }: AuthConfig): number
 function loginsOf(verifier: Verifier, { config, nowMs }: AuthOptions): LoginRenewals {
   return {
     intervalMs: Math.min(loginTtlMs(config) / LOGIN_SYNCS_PER_LIFETIME, LOGIN_SYNC_MS_MAX),
-    hasUsers: () => verifier.rules.policies.users.size > 0,
+    hasUsers: () => verifier.rules.users?.names.length !== 0,
     since: (cursor) => verifier.renewals.since(cursor),
     merge: (renewals) => verifier.renewals.merge(renewals, nowMs()),
   };
@@ -215,8 +215,8 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
   warnOfUnmatchablePolicies(rules(), log);
   for (const one of watched) {
     one.start(() => {
-      verifier.setRules(rules());
-      warnOfUnmatchablePolicies(rules(), log);
+      verifier.setRules({ ...rules(), users: verifier.rules.users });
+      warnOfUnmatchablePolicies(verifier.rules, log);
     });
   }
   // Expire cached tokens on a timer, since an idle node has no requests that would do so.

@@ -2,6 +2,7 @@
  * Implements the `Authorizer` port over verified tokens. Access is denied by default. Callers get
  * only an error code; the reason goes to the log and the metrics.
  */
+
 import type { ErrorCode, Verb } from "@kvcluster/protocol";
 import type { Authorizer, KeyRange, Permission } from "../service/index.ts";
 import { ApiError } from "../service/index.ts";
@@ -9,6 +10,7 @@ import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
 import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/grants.ts";
 import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
+import { Users } from "./users/credentials.ts";
 import type { LogIn } from "./users/login.ts";
 
 /** The error code for each failure reason. A caller learns only the code. */
@@ -78,6 +80,12 @@ function findMissing(identity: VerifiedIdentity, permission: Permission): string
   return rejected === undefined ? null : `needs "${verb}" on ${showRange(rejected)}`;
 }
 
+/** Makes a client try another node while this one doesn't know the users. */
+function requireUsers({ rules }: Verifier): void {
+  if (rules.users === undefined)
+    throw new ApiError("STARTING", "this node hasn't loaded the users");
+}
+
 /** Authorizes with `verifier`; rejections are reported to `failures`. */
 export function createTokenAuthorizer(options: {
   readonly verifier: Verifier;
@@ -93,6 +101,7 @@ export function createTokenAuthorizer(options: {
     throw new ApiError("FORBIDDEN", `This token ${missing}.`);
   };
   const fail = (failure: AuthFailure): never => {
+    if (failure.reason === "passwordRemoved") requireUsers(verifier);
     failures.record(failure);
     throw toApiError(failure);
   };
@@ -100,16 +109,27 @@ export function createTokenAuthorizer(options: {
     outcome.type === "identity" ? outcome : fail(outcome);
   return {
     authenticate: (authorization) => accept(verifier.verify(authorization, nowMs())),
-    authenticateCertificate: (certificate) => accept(verifier.identify(certificate, nowMs())),
+    authenticateCertificate: (certificate) => {
+      const identity = accept(verifier.identify(certificate, nowMs()));
+      // The certificate may name a user. Only an administrator is served before that is known.
+      if (!allowsEverything(identity.grants, "admin")) requireUsers(verifier);
+      return identity;
+    },
     resume: (identity) => accept(verifier.resume(identity, nowMs())),
     async logIn(request, address) {
+      requireUsers(verifier);
       const outcome = await options.logIn(request, address);
       return "token" in outcome ? outcome : fail(outcome);
     },
     isCostlyToVerify: (authorization) => verifier.isCostly(authorization, nowMs()),
     version: () => verifier.rules,
     hasVerb: ({ grants }, verb) => grants.some(({ verbs }) => verb === null || verbs.has(verb)),
-    hasUser: (name) => verifier.rules.policies.users.has(name),
+    hasUser: (name) => verifier.rules.users?.get(name) !== undefined,
+    setUsers: (directory) =>
+      verifier.setRules({
+        ...verifier.rules,
+        users: directory === null ? undefined : new Users(directory),
+      }),
     prefixesOf: ({ grants }, verb) =>
       grants.filter(({ verbs }) => verbs.has(verb)).map(({ start }) => start),
     authorizeVerb(identity, verb) {

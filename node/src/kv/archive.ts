@@ -164,6 +164,8 @@ export function changesData(command: Command): boolean {
     // A read-only store still applies what was decided before.
     case "shard":
       return "part" in command.step;
+    case "setUsers":
+      return !command.isResealed;
     case "archive":
     case "compact":
     case "verifyHash":

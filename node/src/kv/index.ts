@@ -22,6 +22,7 @@ export { changesParticipant, isDeposed, withDeletes } from "./apply/sequencer.ts
 export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";
 export { COMPARED_KEYS_MAX, comparedKeysOf, holdsFor, satisfies } from "./apply/transaction.ts";
+export { USERS_SEALING_NAME } from "./apply/users.ts";
 export { archiveStateFormat, changesData, settingsAfterTerm, TIMELINE_ORIGINS } from "./archive.ts";
 export { FEATURE_VERSION, FIRST_SETTINGS, isSameKey, settingsAfter } from "./cluster-settings.ts";
 export {

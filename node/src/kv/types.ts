@@ -221,6 +221,8 @@ export interface ClusterSettings {
   readonly archive?: ArchiveState;
   /** The revision at which the store became read-only. Absent while it accepts writes. */
   readonly demotedAt?: number;
+  /** How often the users and roles were stored. Absent if never. They have their own row. */
+  readonly usersVersion?: number;
 }
 
 /**
@@ -583,6 +585,15 @@ export type PlainCommand =
       readonly type: "changeSettings";
       readonly settings: ClusterSettings;
       readonly configurationIndex: number;
+    }
+  /** Replaces all users and roles, unless they have changed since `version`. Takes no revision. */
+  | {
+      readonly type: "setUsers";
+      readonly version: number;
+      /** The users and roles, encrypted like a value. Only the service decodes them. */
+      readonly sealed: Uint8Array;
+      /** Whether only the encryption key changes, which a read-only store allows. */
+      readonly isResealed: boolean;
     }
   /** Starts a re-encryption. From then on, only values with the current key are stored. */
   | { readonly type: "beginReencryption" }

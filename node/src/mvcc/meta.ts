@@ -8,6 +8,7 @@
  *   "e"       sizes of the history segments (history/segments.ts)
  *   "f"       cluster settings (kv/codec/settings.ts), absent before their first change
  *   "t"       idempotency stats, absent before the first idempotency record
+ *   "u"       the encrypted users and roles, absent before their first change
  *   "h" slot  a hash checkpoint
  */
 
@@ -69,6 +70,7 @@ export const CONFIGURATION_KEY: Uint8Array = name("c");
 /** The storage key of the cluster settings, which say if this version can read the data. */
 export const SETTINGS_KEY: Uint8Array = name("f");
 export const IDEMPOTENCY_KEY: Uint8Array = name("t");
+export const USERS_KEY: Uint8Array = name("u");
 const CHECKPOINT_PREFIX: Uint8Array = name("h");
 
 /** The storage keys of the recorded state hashes. New hashes overwrite the oldest ones. */

@@ -111,6 +111,8 @@ export interface StateReader {
   idempotencyRecords(from: number, max: number): RecordPage;
   /** Synchronously reads up to `max` decisions for a shard that follow the revision `after`. */
   decisions(shard: number, after: number, max: number): readonly QueuedDecision[];
+  /** Synchronously reads the encrypted users and roles, if any were ever stored. */
+  users(): Uint8Array | undefined;
   /** Synchronously reads a part that this shard has prepared. */
   preparedPart(id: number): PreparedPart | undefined;
   /** Returns the sizes of the first `max` keys of a range, without reading large values. */

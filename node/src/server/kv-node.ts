@@ -212,9 +212,13 @@ export class KvNode implements NodeService {
     serveLogins: (handler) => {
       this.#loginsHandler = handler;
     },
+    serveUsers: (handler) => {
+      this.#usersHandler = handler;
+    },
   };
   #adminHandler: ShardsOptions["admin"];
   #loginsHandler: ShardsOptions["logins"];
+  #usersHandler: ShardsOptions["reloadUsers"];
   #localPort: ShardsOptions["port"] = () => {
     throw new ReplicaError("STARTING", "this node serves no routed calls");
   };
@@ -553,6 +557,7 @@ export class KvNode implements NodeService {
       port: (writer) => this.#localPort(writer),
       admin: this.#adminHandler,
       logins: this.#loginsHandler,
+      reloadUsers: this.#usersHandler,
       backup: async (action, deadlineMs) => JSON.stringify(await this.backup(action, deadlineMs)),
       onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),
       usage: () => usage.local(),

@@ -159,6 +159,8 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   const keeping = setInterval(() => made.keepHistory(Date.now()), HISTORY_TICK_MS).unref();
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
+  service.userSync.start();
+  service.logins.start();
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
   return {
     httpAddress: servers.httpAddress,
@@ -249,6 +251,7 @@ async function serveReason(
 async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await Promise.all([api.close(), etcd?.close()]);
   api.options.service.logins.stop();
+  api.options.service.userSync.stop();
   await metrics.close();
 }
 
@@ -340,7 +343,6 @@ async function startServers(
   { config, log }: NodeProcessSetup,
   { service, auth, metrics }: ServerParts,
 ): Promise<Servers & { readonly httpAddress: string }> {
-  service.logins.start();
   const { certificate } = auth;
   const api = createHttpServer({ service, config, metrics, logger: log, certificate });
   const { host, port } = listenAddress(config.listen.metrics);

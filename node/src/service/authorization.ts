@@ -2,6 +2,7 @@
  * The port through which the gate authenticates and authorizes. auth/ implements it. Request
  * handlers never decide access themselves: they state the permissions that a request needs.
  */
+
 import type {
   AccessRules,
   Claims,
@@ -11,8 +12,8 @@ import type {
   LoginResponse,
   Verb,
 } from "@kvcluster/protocol";
-
 import type { KeySpan } from "../kv/index.ts";
+import type { Directory } from "./users/directory.ts";
 
 /**
  * The keys in [start, end). An `end` of null means the key `start` alone, and an empty `end` means
@@ -36,6 +37,8 @@ export interface Identity {
   readonly limits?: ClientLimits;
   /** The key prefix that the client sees as the whole store. It's never empty. */
   readonly namespace?: string;
+  /** The user that has logged in, or that a certificate names. Absent for other clients. */
+  readonly user?: string;
   /** Identifies the password with which a user logged in. Absent for other clients. */
   readonly credentialId?: string;
 }
@@ -92,7 +95,9 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError TOKEN_INVALID if the user or its password has been removed
    */
   resume(identity: I): I;
-  /** Returns a value that changes whenever the token keys or policies change. */
+  /** Replaces the users and roles. While they're null (unknown), their clients get STARTING. */
+  setUsers(directory: Directory | null): void;
+  /** Returns a value that changes whenever the token keys, policies, users or roles change. */
   version(): unknown;
   /** Whether an identity has `verb` on at least one key; null: any verb. */
   hasVerb(identity: I, verb: Verb | null): boolean;

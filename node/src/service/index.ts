@@ -29,6 +29,7 @@ export {
   type AuditReservation,
   type AuditStats,
   charsOf,
+  describePermissions,
   type LazyAuditEntry,
   recordExpiry,
 } from "./audit.ts";
@@ -46,6 +47,7 @@ export {
   type GetResult,
   keyToJson,
   type RangePage,
+  rangeToJson,
 } from "./kv/keys.ts";
 export type { KeyOfRange, Row, StoredKey } from "./kv/read-view.ts";
 export type { RangeQuery, Selection, SortOrder } from "./kv/selection.ts";
@@ -65,6 +67,23 @@ export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
 export { Semaphore, ShardSemaphores } from "./limits/semaphore.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
+export {
+  type Directory,
+  findRole,
+  findUser,
+  getRole,
+  getUser,
+  isSameRange,
+  permissionsOf,
+  type StoredPermission,
+  type StoredRole,
+  type StoredUser,
+  withNewUser,
+  withoutRole,
+  withoutUser,
+  withRole,
+  withUser,
+} from "./users/directory.ts";
 export type { AppliedEvent, Change } from "./watch/changes.ts";
 export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";

@@ -44,6 +44,7 @@ import {
   type RequestOf,
   type ResponseOf,
   type Standing,
+  usersTag,
 } from "./rpc/calls.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
@@ -125,6 +126,8 @@ export class Host implements LocalShard {
       closeSnapshot: async (pause) => this.snapshots.close(pause),
       backup: options.backup ?? rejectAdmin,
       logins: async (cursor) => options.logins?.(cursor) ?? (await rejectAdmin()),
+      users: (known, deadlineMs) => this.#users(known, deadlineMs),
+      reloadUsers: (_, deadlineMs) => options.reloadUsers?.(deadlineMs) ?? rejectAdmin(),
       standing: async () => standingOf(options.driver()),
       decisions: async ({ shard, after }) =>
         options.driver().reader.decisions(shard, after, DECISIONS_MAX),
@@ -205,6 +208,15 @@ export class Host implements LocalShard {
     const position = this.#options.driver().reader.position();
     const { closed } = this.stamper;
     return closed > position.revision ? { ...position, revision: closed } : position;
+  }
+
+  async #users(known: Uint8Array, deadlineMs: number): Promise<ResponseOf<"users">> {
+    await this.#options.port(null).readBarrier(deadlineMs);
+    const driver = this.#options.driver();
+    const { usersVersion: version = 0 } = driver.position().state.settings;
+    const sealed = driver.reader.users() ?? new Uint8Array(0);
+    const isKnown = known.length > 0 && Buffer.compare(usersTag(sealed), known) === 0;
+    return { version, sealed: isKnown ? null : sealed };
   }
 
   /** Whether this replica takes its revisions from shard 0. A new cluster doesn't yet. */

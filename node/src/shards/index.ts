@@ -21,5 +21,6 @@ export type {
 export { Feed } from "./routing/feed.ts";
 export type { RoutedRequest } from "./routing/routed-replica.ts";
 export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";
+export { usersTag } from "./rpc/calls.ts";
 export { Shards, type UsageRefresh } from "./shards.ts";
 export type { StoreSnapshot } from "./snapshots/backups.ts";

@@ -106,6 +106,8 @@ export interface ShardsOptions {
   readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
   /** Returns a page of this node's login token renewals, for a node of another shard. */
   readonly logins?: ((cursor: string) => RenewalPage) | undefined;
+  /** Makes the members of this shard load the users and roles, which have changed. */
+  readonly reloadUsers?: ((deadlineMs: number) => Promise<null>) | undefined;
   /** Called on the leader when this shard has deleted its keys of an expired lease. */
   readonly onLeaseExpired?: (expired: ExpiredLease) => void;
   /** Returns each quota's usage on this node, including keys that its shard doesn't own. */

@@ -198,6 +198,7 @@ const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "ar
     values: [{ key, modRevision: revision, value }],
   },
   stamped: { stamp, command: { type: "shard", step: { type: "advance" } } },
+  setUsers: { version: 1, sealed: value, isResealed: true },
 });
 
 export const SAMPLE_COMMANDS: readonly Command[] = [

@@ -154,6 +154,8 @@ export class ReferenceState {
       case "shard":
       case "stamped":
         throw new Error("this model has one shard");
+      case "setUsers":
+        throw new Error("this model has no users");
       case "archive":
         return this.#archive(command);
       case "import": {

@@ -2,6 +2,7 @@
  * gRPC reflection: its messages, and descriptors of etcd's API (descriptor.proto). The descriptors
  * are derived from the codecs, so the two can't differ.
  */
+import * as auth from "./auth-messages.ts";
 import * as etcd from "./etcd-messages.ts";
 import * as locks from "./lock-messages.ts";
 import {
@@ -92,7 +93,8 @@ export interface Signature {
 
 const importsByPackage = {
   mvccpb: [],
-  etcdserverpb: ["mvccpb.proto"],
+  authpb: [],
+  etcdserverpb: ["mvccpb.proto", "authpb.proto"],
   v3lockpb: ["etcdserverpb.proto"],
   v3electionpb: ["etcdserverpb.proto", "mvccpb.proto"],
   "grpc.health.v1": [],
@@ -100,12 +102,13 @@ const importsByPackage = {
 
 function packageOf(exported: string): keyof typeof importsByPackage {
   if (exported in locks) return /^(Lock|Unlock)/.test(exported) ? "v3lockpb" : "v3electionpb";
+  if (/^(Permission|UserAddOptions)/.test(exported)) return "authpb";
   if (exported.startsWith("Health")) return "grpc.health.v1";
   return /^(KeyValue|Event)/.test(exported) ? "mvccpb" : "etcdserverpb";
 }
 
 /** Messages and enumerations. The export `A_B` is the enumeration B in the message A. */
-const definitions = Object.entries({ ...etcd, ...locks })
+const definitions = Object.entries({ ...etcd, ...auth, ...locks })
   .filter(([exported]) => /^[A-Z]/.test(exported))
   .map(([exported, definition]) => {
     const parts = [packageOf(exported), ...exported.split("_")];
@@ -143,7 +146,8 @@ const labels = { optional: 1, repeated: 3 };
 
 /** Returns a field's name in etcd's .proto files: snake case, except for names like `memberID`. */
 function spell(type: string, field: string): string {
-  return /^(Member|(Auth)?StatusResponse)$/.test(type) || /[A-Z]{2}/.test(field)
+  return /^(Member|(Auth)?StatusResponse)$/.test(type) ||
+    /[A-Z]{2}|^(permType|hashedPassword)$/.test(field)
     ? field
     : field.replace(/[A-Z]/g, "_$&").toLowerCase();
 }

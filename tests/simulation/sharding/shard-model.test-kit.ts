@@ -269,6 +269,10 @@ export class ShardModel implements StateView, EffectSink {
     this.#parts = [...this.#parts, part];
   }
 
+  storeUsers(): void {
+    throw new Error("this model has no users");
+  }
+
   dropPart(id: number): void {
     this.#parts = this.#parts.filter((one) => one.id !== id);
   }

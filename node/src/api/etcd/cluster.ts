@@ -177,7 +177,7 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
     (_, call) => ({
       header: headerOf(call),
       enabled: true,
-      authRevision: 1n,
+      authRevision: BigInt(call.service.userSync.revision),
     }),
     forClients,
   ),

@@ -7,6 +7,7 @@ import { leaseMethods } from "./leases.ts";
 import { lockMethods } from "./locks.ts";
 import { rangeMethods } from "./ranges.ts";
 import { transactionMethods } from "./transactions.ts";
+import { userMethods } from "./users.ts";
 import { watchMethods } from "./watches.ts";
 
 /** Every method that KVCluster implements. docs/etcd.md lists the differences from etcd. */
@@ -17,5 +18,6 @@ export const etcdMethods: Methods = {
   ...lockMethods,
   ...watchMethods,
   ...clusterMethods,
+  ...userMethods,
   ...importMethods,
 };

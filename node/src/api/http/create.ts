@@ -18,6 +18,7 @@ import { maintenanceRoutes } from "./routes/maintenance.ts";
 import { rangeRoutes } from "./routes/ranges.ts";
 import { shardRoutes } from "./routes/shards.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
+import { userRoutes } from "./routes/users.ts";
 import { watchRoutes } from "./routes/watch.ts";
 import { serveForwarded } from "./shard-route.ts";
 
@@ -40,6 +41,7 @@ export const apiRoutes: readonly Route[] = [
   ...watchRoutes,
   ...clusterRoutes,
   ...accessRoutes,
+  ...userRoutes,
   ...shardRoutes,
   ...backupRoutes,
   ...maintenanceRoutes,

@@ -73,6 +73,9 @@ type Named =
   | "authFailed"
   | "memberNotFound"
   | "noUser"
+  | "noRole"
+  | "noPermission"
+  | "invalidAuthManagement"
   | "tooLarge"
   | "tooMany"
   | "noLeader";
@@ -87,6 +90,9 @@ export const etcdErrors: Readonly<Record<Named, Row>> = {
   authFailed: [invalidArgument, "etcdserver: authentication failed, invalid user ID or password"],
   memberNotFound: [notFound, "etcdserver: member not found"],
   noUser: [invalidArgument, "etcdserver: user name is empty"],
+  noRole: [invalidArgument, "etcdserver: role name is empty"],
+  noPermission: [invalidArgument, "etcdserver: permission not given"],
+  invalidAuthManagement: [invalidArgument, "etcdserver: invalid auth management"],
   tooLarge,
   tooMany,
   noLeader,
@@ -115,6 +121,12 @@ const rows: Partial<Record<ErrorCode, Row>> = {
   TOKEN_EXPIRED: invalidToken,
   TOKEN_NOT_YET_VALID: invalidToken,
   FORBIDDEN: [permissionDenied, "etcdserver: permission denied"],
+  USER_EXISTS: [failedPrecondition, "etcdserver: user name already exists"],
+  USER_NOT_FOUND: [failedPrecondition, "etcdserver: user name not found"],
+  ROLE_EXISTS: [failedPrecondition, "etcdserver: role name already exists"],
+  ROLE_NOT_FOUND: [failedPrecondition, "etcdserver: role name not found"],
+  ROLE_NOT_GRANTED: [failedPrecondition, "etcdserver: role is not granted to the user"],
+  PERMISSION_NOT_GRANTED: [failedPrecondition, "etcdserver: permission is not granted to the role"],
   NO_LEADER: noLeader,
   OUTCOME_UNKNOWN: timedOut,
   DEADLINE_EXCEEDED: timedOut,

@@ -55,7 +55,8 @@ export function findUnmatchableReason(
     return `a certificate has no claim ${claim}, only iss and sub`;
   }
   if (issuers.includes(USER_ISSUER)) {
-    const names = [...rules.policies.users.keys()];
+    if (rules.users === undefined) return null;
+    const { names } = rules.users;
     if (names.some((name) => matchesPolicy(policy, { iss: USER_ISSUER, sub: name }))) return null;
     if (issuers.length === 1) return "no user matches it; users have only the claims iss and sub";
   }

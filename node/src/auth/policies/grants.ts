@@ -46,6 +46,26 @@ function endCovers(end: Uint8Array, rangeEnd: Uint8Array): boolean {
   return end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);
 }
 
+/** Joins the ranges that overlap or touch, so that a request may span several, as in etcd. */
+export function joinGrants(grants: readonly KeyGrant[]): readonly KeyGrant[] {
+  const sorted = grants.toSorted((one, other) => Buffer.compare(one.start, other.start));
+  const byRange = new Map<string, KeyGrant>();
+  for (const verb of ["read", "write"] as const) {
+    const joined: { start: Uint8Array; end: Uint8Array }[] = [];
+    for (const { start, end } of sorted.filter(({ verbs }) => verbs.has(verb))) {
+      const last = joined.at(-1);
+      if (last === undefined || (last.end.length > 0 && Buffer.compare(last.end, start) < 0))
+        joined.push({ start, end });
+      else if (!endCovers(last.end, end)) last.end = end;
+    }
+    for (const range of joined) {
+      const name = `${range.start.join()}-${range.end.join()}`;
+      byRange.set(name, { ...range, verbs: new Set([...(byRange.get(name)?.verbs ?? []), verb]) });
+    }
+  }
+  return [...byRange.values()];
+}
+
 /** True when one grant has `verb` on `key`. */
 export function allowsKey(grants: readonly KeyGrant[], verb: Verb, key: Uint8Array): boolean {
   return grants.some(

@@ -13,7 +13,6 @@ import {
 import { type Document, isMap, isScalar, parseDocument as parseYaml, visit } from "yaml";
 import { AuthConfigurationError } from "../failures.ts";
 import { isJsonObject, type JsonObject } from "../tokens/jws.ts";
-import { compileUsers, type Users } from "../users/credentials.ts";
 import { compileGrant, findPrefixProblem, type KeyGrant } from "./grants.ts";
 import { findNamespaceProblem } from "./namespaces.ts";
 import { createChecker } from "./schema-check.ts";
@@ -40,10 +39,9 @@ export interface CompiledPolicy {
 export interface PolicySet {
   readonly policies: readonly CompiledPolicy[];
   readonly quotas: readonly Quota[];
-  readonly users: Users;
 }
 
-export const noPolicies: PolicySet = { policies: [], quotas: [], users: new Map() };
+export const noPolicies: PolicySet = { policies: [], quotas: [] };
 
 /** Maximum segments of a dotted claim name. It exceeds real claims, and bounds the lookups. */
 const PATH_SEGMENTS_MAX = 8;
@@ -165,8 +163,7 @@ export function parsePolicies(text: string, source: string): PolicySet {
       throw new AuthConfigurationError(`${source}: quota "${quota.prefix}": ${problem}`);
     }
   }
-  const users = compileUsers(document.users ?? [], source);
-  return { policies: document.policies.map(compilePolicy), quotas, users };
+  return { policies: document.policies.map(compilePolicy), quotas };
 }
 
 /**

@@ -15,7 +15,7 @@ import {
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
-import { findCredential } from "../users/credentials.ts";
+import { findCredential, type Users } from "../users/credentials.ts";
 import { loginKey, readLogin } from "../users/login-tokens.ts";
 import { type Login, Renewals } from "../users/renewals.ts";
 import { type ClaimLimits, checkClaims, checkWindow, type ValidityWindow } from "./claims.ts";
@@ -37,6 +37,8 @@ export interface VerifiedIdentity extends Identity, Confinement, ValidityWindow 
 export interface AuthRules {
   readonly keys: readonly VerificationKey[];
   readonly policies: PolicySet;
+  /** Undefined while this node doesn't know the users. */
+  readonly users?: Users | undefined;
   /** Whether some clients may present a certificate instead of a token. Default: false. */
   readonly takesCertificates?: boolean;
   /** The peer secrets. The first one signs the tokens of users, and all verify them. */
@@ -121,22 +123,28 @@ function namespaceOfClaim(
   return problem === null ? claim : reject("claimsInvalid", `${NAMESPACE_CLAIM}: ${problem}`);
 }
 
-/** Returns the grants and limits of an identity whose only claims are `iss` and `sub`. */
-function accessOf({ policies }: AuthRules, iss: string, sub: string) {
-  const claims = { iss, sub };
+/**
+ * Returns the grants and limits of an identity whose only claims are `iss` and `sub`. A certificate
+ * with a user's name also gets all that the user has, as in etcd.
+ */
+function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
+  const user = users?.get(sub);
+  const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
+  const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
   return {
-    ...confine(grantsOfPolicies(policies, claims), namespacesOfPolicies(policies, claims)),
+    ...confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, claims)]),
     limits: limitsOfPolicies(policies, claims),
+    ...(user && { user: sub }),
   };
 }
 
 /** Returns the keys that may verify a token. Configured keys never verify a login token. */
 function keysFor(
   { claims, keyId }: CompactToken,
-  { keys, policies, loginSecrets = [] }: AuthRules,
+  { keys, users, loginSecrets = [] }: AuthRules,
 ): readonly VerificationKey[] | AuthFailure {
   if (claims["iss"] !== USER_ISSUER) return keys;
-  const credential = findCredential(policies.users, claims["sub"], keyId);
+  const credential = findCredential(users, claims["sub"], keyId);
   if (credential === undefined) return reject("passwordRemoved", "no password has the token's kid");
   return loginSecrets.map((secret) => loginKey(credential, secret));
 }
@@ -144,7 +152,7 @@ function keysFor(
 function resumeUser(identity: VerifiedIdentity, rules: AuthRules): VerifiedIdentity | AuthFailure {
   const { subject, credentialId } = identity;
   const { namespace: _namespace, conflict: _conflict, ...unconfined } = identity;
-  return findCredential(rules.policies.users, subject, credentialId) === undefined
+  return findCredential(rules.users, subject, credentialId) === undefined
     ? reject("passwordRemoved", "the user or its password was removed", subject)
     : { ...unconfined, ...accessOf(rules, USER_ISSUER, subject) };
 }

@@ -1,7 +1,8 @@
-/** The users of the policies file, in the form in which logins and tokens are checked. */
+/** The users, in the form in which logins, tokens and certificates are checked. */
 import { hash } from "node:crypto";
-import type { User } from "@kvcluster/protocol";
-import { AuthConfigurationError } from "../failures.ts";
+import { ROOT_ROLE, verbs } from "@kvcluster/protocol";
+import type { Directory, StoredPermission, StoredUser } from "../../service/index.ts";
+import { compileGrant, joinGrants, type KeyGrant } from "../policies/grants.ts";
 
 /** One password of one user. */
 export interface Credential {
@@ -13,27 +14,55 @@ export interface Credential {
   readonly key: Buffer;
 }
 
-/** The credentials of each user, by name. */
-export type Users = ReadonlyMap<string, readonly Credential[]>;
+export interface CompiledUser {
+  readonly credentials: readonly Credential[];
+  /** What the user's roles allow, relative to its namespace. */
+  readonly grants: readonly KeyGrant[];
+  readonly namespace: string | undefined;
+}
 
 const ID_CHARS = 22;
+const NO_KEY = new Uint8Array(0);
 
-/**
- * Builds the credentials of each user. @param users validated against the protocol's schema
- * @throws AuthConfigurationError naming `source` if two users have the same name
- */
-export function compileUsers(users: readonly User[], source: string): Users {
-  const compiled = new Map<string, readonly Credential[]>();
-  for (const { name, passwordHashes } of users) {
-    if (compiled.has(name)) {
-      throw new AuthConfigurationError(`${source}: two users are named "${name}"`);
-    }
-    compiled.set(
-      name,
-      passwordHashes.map((text) => toCredential(name, text)),
-    );
+/** The users by name. Each is compiled at its first use, so a change costs little. */
+export class Users {
+  readonly #stored: ReadonlyMap<string, StoredUser>;
+  readonly #roles: ReadonlyMap<string, readonly StoredPermission[]>;
+  readonly #compiled = new Map<string, CompiledUser>();
+
+  constructor({ users, roles }: Directory) {
+    this.#stored = new Map(users.map((user) => [user.name, user]));
+    this.#roles = new Map(roles.map(({ name, permissions }) => [name, permissions]));
   }
-  return compiled;
+
+  get names(): readonly string[] {
+    return [...this.#stored.keys()];
+  }
+
+  get(name: string): CompiledUser | undefined {
+    const stored = this.#stored.get(name);
+    if (stored === undefined) return undefined;
+    const user = this.#compiled.get(name) ?? this.#compile(stored);
+    this.#compiled.set(name, user);
+    return user;
+  }
+
+  #compile({ name, passwordHashes, roles, namespace }: StoredUser): CompiledUser {
+    const grants = roles.includes(ROOT_ROLE)
+      ? [compileGrant({ prefix: "", verbs })]
+      : joinGrants(roles.flatMap((role) => this.#roles.get(role) ?? []).map(toKeyGrant));
+    return { credentials: passwordHashes.map((one) => toCredential(name, one)), grants, namespace };
+  }
+}
+
+function toKeyGrant({ start, end, reads, writes }: StoredPermission): KeyGrant {
+  const allowed = new Set(
+    verbs.filter((verb) => (verb === "read" ? reads : verb === "write" && writes)),
+  );
+  if (end === null) return { start, end: Buffer.concat([start, Uint8Array.of(0)]), verbs: allowed };
+  // etcd's clients write the lowest key as a zero byte, as no key is empty.
+  const isLowest = start.length === 1 && start[0] === 0;
+  return { start: isLowest ? NO_KEY : start, end, verbs: allowed };
 }
 
 function toCredential(user: string, passwordHash: string): Credential {
@@ -43,6 +72,12 @@ function toCredential(user: string, passwordHash: string): Credential {
 }
 
 /** Finds a user's credential. Returns undefined if the user or that password was removed. */
-export function findCredential(users: Users, user: unknown, id: unknown): Credential | undefined {
-  return typeof user === "string" ? users.get(user)?.find((one) => one.id === id) : undefined;
+export function findCredential(
+  users: Users | undefined,
+  user: unknown,
+  id: unknown,
+): Credential | undefined {
+  return typeof user === "string"
+    ? users?.get(user)?.credentials.find((one) => one.id === id)
+    : undefined;
 }

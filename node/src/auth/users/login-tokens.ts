@@ -1,7 +1,7 @@
 /**
  * The tokens that logins return. Each password has its own signing key, derived from its hash and
  * the peer secret (HKDF, RFC 5869). So all nodes accept a new token at once, removing
- * a password revokes its tokens, and neither of the two files is enough to forge one.
+ * a password revokes its tokens, and neither the hash nor the secret is enough to forge one.
  */
 import { createSecretKey, hkdfSync, randomBytes } from "node:crypto";
 import { USER_ISSUER } from "@kvcluster/protocol";

@@ -9,7 +9,7 @@ import { mintLoginToken } from "./login-tokens.ts";
 import { Pace } from "./pace.ts";
 import { PasswordChecker } from "./passwords.ts";
 
-/** Maximum number of login rate limiters (one per password). No policies file needs as many. */
+/** Maximum number of login rate limiters (one per password). No store has more passwords. */
 const PACES_MAX = 4096;
 /** Maximum number of delayed logins. Each stays in memory even if its client disconnects. */
 const DELAYED_MAX = 1024;
@@ -28,7 +28,7 @@ export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => numb
   const failurePace = new Pace();
   let delayed = 0;
   return async (request, address) => {
-    const credentials = verifier.rules.policies.users.get(request.name) ?? [];
+    const credentials = verifier.rules.users?.get(request.name)?.credentials ?? [];
     const checked = await passwords.check(request, credentials, address);
     const pace = typeof checked === "string" ? failurePace : paces.memo(checked.id);
     const delayMs = pace.nextDelayMs(performance.now());
@@ -40,9 +40,9 @@ export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => numb
     // An unknown name may be a password in the wrong field, so it isn't logged.
     const subject = credentials.length === 0 ? null : request.name;
     if (checked === "limited") return reject("loginLimited", `from ${address}`, subject);
-    const { policies, loginSecrets: [secret] = [] } = verifier.rules;
+    const { users, loginSecrets: [secret] = [] } = verifier.rules;
     // Fail if the password is wrong, or was removed from the user while it was being checked.
-    if (checked === "wrong" || !findCredential(policies.users, request.name, checked.id)) {
+    if (checked === "wrong" || !findCredential(users, request.name, checked.id)) {
       const detail = subject === null ? "unknown user" : "wrong password";
       return reject("loginFailed", `${detail}, from ${address}`, subject);
     }

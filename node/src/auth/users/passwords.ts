@@ -30,7 +30,7 @@ const PAUSE_FACTOR = 8;
 const BURST_MS = 8000;
 /** The delay for a password that is known to be wrong. Clients retry without a pause. */
 const REPEATED_FAILURE_MS = 100;
-/** Maximum entries in each password cache. It exceeds the passwords that a policies file holds. */
+/** Maximum entries in each password cache. No store has more passwords. */
 const CACHED_MAX = 4096;
 
 const NO_DEADLINE = Number.POSITIVE_INFINITY;

@@ -31,6 +31,7 @@ import { applyBatch, applyDelete, applyDeleteRange, applyPut, isMet } from "./pu
 import { applyShardStep } from "./shard.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
 import { applyTransaction, Plan } from "./transaction.ts";
+import { applySetUsers } from "./users.ts";
 
 /**
  * Applies one command and returns its result. A rejection is a `failed` result, not an exception.
@@ -137,6 +138,8 @@ function dispatch(view: StateView, sink: EffectSink, command: PlainCommand): Com
       return failed(view, command.code);
     case "compact":
       return applyCompact(view, sink, command.revision);
+    case "setUsers":
+      return applySetUsers(view, sink, command);
     case "verifyHash":
       return { type: "verified", revision: view.revision };
     case "changeSettings":
@@ -272,6 +275,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
     case "readOnlyTransaction":
     case "checkpointLeases":
     case "archive":
+    case "setUsers":
       return NO_KEYS;
   }
 }

@@ -38,6 +38,7 @@ const RUN_DURING_IMPORT: ReadonlySet<Command["type"]> = new Set<Command["type"]>
   "changeSettings",
   "beginReencryption",
   "reencrypt",
+  "setUsers",
 ]);
 
 /** Whether an active import rejects the command. */

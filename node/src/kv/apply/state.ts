@@ -78,6 +78,8 @@ export interface EffectSink {
   replaceValue(key: Uint8Array, value: Uint8Array, record: StoredRecord): void;
   compact(compactRevision: Revision): void;
   changeSettings(settings: ClusterSettings): void;
+  /** Replaces the encrypted users and roles. */
+  storeUsers(sealed: Uint8Array): void;
   /** Raises the revision without changing a key, and compacts up to it unless `keepsHistory`. */
   skipTo(revision: Revision, options: { readonly keepsHistory: boolean }): void;
   /** Reopens the latest revision for more changes. `changes` is how many it already has. */

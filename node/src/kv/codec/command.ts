@@ -101,6 +101,7 @@ export const commandFormat: Format<Command> = union<Command>({
     stamp: stampFormat,
     command: union<StampedCommand>({ ...retryable, idempotent, compact, shard }),
   },
+  setUsers: { version: u64, sealed: bytes, isResealed: flag },
 });
 
 /** Whether the command may carry an idempotency key, which makes it safe to retry. */
@@ -135,6 +136,7 @@ const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent" | "stamped"
   import: 1,
   shard: 1,
   archive: 1,
+  setUsers: 1,
 };
 
 /** Returns the feature version that the cluster needs before a command may be proposed. */
@@ -237,6 +239,8 @@ export function commandBytes(command: Command): number {
       return FIELDS_BYTES + commandBytes(command.command);
     case "shard":
       return FIELDS_BYTES + ("part" in command.step ? partBytes(command.step.part) : 0);
+    case "setUsers":
+      return FIELDS_BYTES + command.sealed.length;
     case "reencrypt":
       return rowsBytes(command.values);
     case "import":

@@ -43,4 +43,5 @@ export const settingsFormat: Format<ClusterSettings> = struct({
   ledger: or(ledgerFormat, undefined),
   archive: or(archiveStateFormat, undefined),
   demotedAt: or(u64, undefined),
+  usersVersion: or(u64, undefined),
 });

@@ -198,6 +198,10 @@ export class OverlayReader implements StateReader {
     return this.#stored.decisions(shard, after, max);
   }
 
+  users(): Uint8Array | undefined {
+    return this.#stored.users();
+  }
+
   preparedPart(id: number): PreparedPart | undefined {
     return this.#stored.preparedPart(id);
   }

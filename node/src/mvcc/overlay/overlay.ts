@@ -528,6 +528,7 @@ export class Overlay implements StateView, EffectSink {
   readonly replaceValue: () => never = unsupported;
   readonly compact: () => never = unsupported;
   readonly changeSettings: () => never = unsupported;
+  readonly storeUsers: () => never = unsupported;
   readonly orderNext: () => never = unsupported;
   readonly parts: () => never = unsupported;
   readonly storePart: () => never = unsupported;

@@ -115,6 +115,7 @@ export class PrefixUsage {
       skipTo: (revision, options) => sink.skipTo(revision, options),
       resumeRevision: (changes) => sink.resumeRevision(changes),
       changeSettings: (settings) => sink.changeSettings(settings),
+      storeUsers: (sealed) => sink.storeUsers(sealed),
       grantLease: (id, lease) => sink.grantLease(id, lease),
       markLease: (id, marks) => sink.markLease(id, marks),
       advanceLeaseClock: (clockMs) => sink.advanceLeaseClock(clockMs),

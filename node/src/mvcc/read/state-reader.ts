@@ -61,7 +61,7 @@ import type {
 import type { Engine, EngineIterator, EngineRow } from "../engine.ts";
 import { decodeRow, StorageError } from "../errors.ts";
 import type { PastPoint } from "../history/past-versions.ts";
-import { STATS_KEY } from "../meta.ts";
+import { STATS_KEY, USERS_KEY } from "../meta.ts";
 import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scanner.ts";
 import { type FencedRead, ReadFence } from "./read-fence.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
@@ -218,6 +218,11 @@ export class EngineReader implements StoredReader {
     return firstRows(this.#engine, range, max).map(({ key, value }) =>
       decodeRow({ path: this.#engine.path, key }, value, decodeDecision),
     );
+  }
+
+  users(): Uint8Array | undefined {
+    this.#assertOpen();
+    return this.#engine.getMany([USERS_KEY])[0];
   }
 
   preparedPart(id: number): PreparedPart | undefined {

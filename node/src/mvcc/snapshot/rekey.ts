@@ -7,13 +7,14 @@ import {
   type KeyRange,
   nothingToReencrypt,
   type SealingKey,
+  USERS_SEALING_NAME,
   valueKey,
   withValue,
   writeRecord,
 } from "../../kv/index.ts";
 import type { KeyValue } from "../../replica/index.ts";
 import type { Engine, EngineBatch, EngineRow } from "../engine.ts";
-import { encodeSettings, SETTINGS_KEY } from "../meta.ts";
+import { encodeSettings, SETTINGS_KEY, USERS_KEY } from "../meta.ts";
 import { StateMachine } from "../state-machine.ts";
 import { readValue } from "./restore.ts";
 
@@ -96,6 +97,12 @@ export async function rekey(engine: Engine, { reseal, after, onBatch }: Rekeying
   const bytes = new Uint8Array(RECORD_BYTES_MAX);
   const scratch = { bytes, view: new DataView(bytes.buffer) };
   const batch = engine.createBatch();
+  const [users] = after === null ? engine.getMany([USERS_KEY]) : [];
+  if (users !== undefined) {
+    batch.put(USERS_KEY, reseal(USERS_SEALING_NAME, users));
+    onBatch(batch, NO_KEY);
+    engine.write(batch, { sync: false });
+  }
   for await (const page of recordPages(engine, { start, end: NO_KEY })) {
     for (const { key, record: old, engineKey, isDetached } of page) {
       const record = withValue(old, reseal(key, old.value));

@@ -4,12 +4,14 @@
  * commands, not the stored ones. A command that reads a stored value (`readsValue`) must not be
  * replayed through this wrapper. The history ends up with values under both encryption keys.
  */
+
 import {
   decodeRecordIn,
   encodeRecord,
   RECORD_HEADER_BYTES,
   TAG_KEY,
   TAG_VALUE,
+  USERS_SEALING_NAME,
   valueOwner,
 } from "../../kv/index.ts";
 import type {
@@ -20,6 +22,7 @@ import type {
   EngineRange,
   WriteOptions,
 } from "../engine.ts";
+import { USERS_KEY } from "../meta.ts";
 
 export interface Resealer {
   /** Decrypts a value and encrypts it with the new key. The result is valid until the next call. */
@@ -75,7 +78,9 @@ export class ResealingEngine implements Engine {
   #convert(key: Uint8Array, row: Uint8Array): Uint8Array {
     try {
       if (key[0] === TAG_KEY) return this.#convertRecord(key.subarray(1), row);
-      return key[0] === TAG_VALUE ? this.#convertDetached(valueOwner(key), row) : row;
+      if (key[0] === TAG_VALUE) return this.#convertDetached(valueOwner(key), row);
+      const isUsers = key.length === USERS_KEY.length && Buffer.compare(key, USERS_KEY) === 0;
+      return isUsers ? this.#resealer.reseal(USERS_SEALING_NAME, row) : row;
     } catch (cause) {
       // Make the restore re-encrypt after the log replay, which may overwrite this bad value.
       throw new ResealingFailed("a value can't be re-encrypted", { cause });

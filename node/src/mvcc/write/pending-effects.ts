@@ -70,6 +70,7 @@ import {
   SETTINGS_KEY,
   STATS_KEY,
   type StateStats,
+  USERS_KEY,
 } from "../meta.ts";
 import type { StoredRow } from "../read/records.ts";
 import { currentRecords } from "../read/records.ts";
@@ -197,6 +198,11 @@ export class PendingEffects implements StateView, EffectSink {
     const row = encodeSettings(settings);
     this.#hashMarked("settings", row);
     this.putMeta(SETTINGS_KEY, row);
+  }
+
+  storeUsers(sealed: Uint8Array): void {
+    this.#hashMarked("users", sealed);
+    this.putMeta(USERS_KEY, sealed);
   }
 
   get revision(): Revision {

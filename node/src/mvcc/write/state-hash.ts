@@ -18,6 +18,7 @@ const MARKS = {
   lease: 0x4c,
   loaded: 0x4f,
   reencrypted: 0x52,
+  users: 0x55,
 } as const;
 
 export type EffectKind = keyof typeof MARKS;

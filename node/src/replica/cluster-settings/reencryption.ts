@@ -3,7 +3,7 @@
  * with the active key, a few at a time, and compacts the history that needs an older one. Then each
  * node retires its older keys, but never while any readable data needs them.
  */
-import type { Command } from "../../kv/index.ts";
+import { type Command, USERS_SEALING_NAME } from "../../kv/index.ts";
 import type { ReplicaStatus, UnreadableValue } from "../api.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { ReplicaSetup, StateSummary } from "../ports.ts";
@@ -154,6 +154,9 @@ export class KeyRetirement {
 
   async #reencrypt({ from, startedAt }: ReencryptStep): Promise<void> {
     const { storage } = this.#setup;
+    const users = from.length === 0 ? this.#resealUsers() : null;
+    // The first page waits until a later step finds the users encrypted with the current key.
+    if (users !== null) return void (await this.#core.propose(users));
     const page = await storage.reader.scan({
       start: from,
       end: NO_END,
@@ -175,6 +178,15 @@ export class KeyRetirement {
     this.#unarchived.push({ after: this.#core.status().raft.lastIndex, bytes });
     const done = { from, next, keys: page.rows.length };
     await this.#core.propose({ type: "reencrypt", startedAt, ...done, values });
+  }
+
+  /** Returns the command that re-encrypts the users and roles, or null if none is needed. */
+  #resealUsers(): Command | null {
+    const { usersVersion: version } = this.#core.status().state.settings;
+    if (version === undefined) return null;
+    const stored = this.#setup.storage.reader.users();
+    const sealed = stored === undefined ? null : this.#reseal(USERS_SEALING_NAME, stored);
+    return sealed && { type: "setUsers", version, sealed, isResealed: true };
   }
 
   #reseal(key: Uint8Array, value: Uint8Array): Uint8Array | null {

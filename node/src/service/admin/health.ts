@@ -5,6 +5,7 @@
 
 import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
 import type { ShardAccess } from "../gate.ts";
+import type { UserSync } from "../users/user-sync.ts";
 import type { LoginSync } from "./login-sync.ts";
 import type { AdminPort } from "./port.ts";
 
@@ -99,14 +100,20 @@ export interface HealthResponse {
   readonly body: string;
 }
 
+/** What a node fetches from others before users can rely on it. */
+interface Syncs {
+  readonly logins: LoginSync;
+  readonly userSync: UserSync;
+}
+
 /** Runs the probes. They need no token and don't contact other members. */
 export class Health {
   readonly #node: AdminPort;
   readonly #shards: ShardAccess | undefined;
-  readonly #logins: LoginSync;
+  readonly #syncs: Syncs;
 
-  constructor(node: AdminPort, shards: ShardAccess | undefined, logins: LoginSync) {
-    this.#logins = logins;
+  constructor(node: AdminPort, shards: ShardAccess | undefined, syncs: Syncs) {
+    this.#syncs = syncs;
     this.#shards = shards;
     this.#node = node;
   }
@@ -114,7 +121,7 @@ export class Health {
   /** Runs a probe. @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
     const isDetached = this.#shards?.current()?.topology.isDetached === true;
-    const lacksLogins = this.#logins.isCatchingUp;
+    const lacksLogins = this.#syncs.logins.isCatchingUp || this.#syncs.userSync.isLoading;
     const { ok, body, checks } = finders[path](this.#node, { isDetached, lacksLogins });
     return {
       status: ok ? 200 : 503,

@@ -14,6 +14,7 @@ import type { MemberQueries, Query } from "./member-queries.ts";
 export interface LoginRenewals {
   /** How often this node must poll other nodes for their token renewals. */
   readonly intervalMs: number;
+  /** Whether there are users, or this node doesn't know yet. */
   hasUsers(): boolean;
   /** Returns a page of renewals. @param cursor from the previous page; empty for the first */
   since(cursor: string): RenewalPage;
@@ -87,7 +88,7 @@ export class LoginSync {
 
   /** Whether this restarted node is still fetching login token renewals from its peers. */
   get isCatchingUp(): boolean {
-    return this.#isCatchingUp && !this.#hasWaitedEnough();
+    return this.#isCatchingUp && this.#logins.hasUsers() && !this.#hasWaitedEnough();
   }
 
   start(): void {

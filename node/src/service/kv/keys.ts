@@ -4,11 +4,12 @@
  */
 
 import { isUtf8 } from "node:buffer";
-import type { JsonKey } from "@kvcluster/protocol";
+import { type JsonKey, type JsonRange, prefixEnd } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
 import { isEmptySpan, type KvRecord, NO_LEASE, type Revision, toRevision } from "../../kv/index.ts";
 import type { Consistency, HistoryWindow, ReplicaPort, StateAge } from "../../replica/index.ts";
 import { ApiError, codeOf } from "../api-error.ts";
+import type { KeyRange } from "../authorization.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import type { LeaseUse } from "../lease/rights.ts";
@@ -323,4 +324,13 @@ export class Keys {
     if (record === undefined) return null;
     return { metadata: record, value: lazyValue(this.#sealer, key, record.value) };
   }
+}
+
+/** Converts a key or a range to JSON. It uses `prefix` if the range is that of a prefix. */
+export function rangeToJson({ start, end }: KeyRange): JsonRange {
+  const first = keyToJson(start);
+  if (end === null) return first;
+  if (Buffer.compare(end, prefixEnd(start)) === 0) return { ...first, prefix: true };
+  const { key, keyBase64 = "" } = keyToJson(end);
+  return key === undefined ? { ...first, endBase64: keyBase64 } : { ...first, end: key };
 }

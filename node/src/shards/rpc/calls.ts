@@ -145,6 +145,21 @@ export interface Standing {
   readonly written: readonly Interval[];
 }
 
+/** The encrypted users and roles. */
+export interface SealedUsers {
+  readonly version: number;
+  /** Empty if there have never been any. Null if the caller already has them. */
+  readonly sealed: Uint8Array | null;
+}
+
+/** The size of an encrypted value's authentication tag, which is at its end. */
+const TAG_BYTES = 16;
+
+/** Identifies encrypted users. Their version doesn't, as a recovery of shard 0 can repeat it. */
+export function usersTag(sealed: Uint8Array): Uint8Array {
+  return Uint8Array.from(sealed.subarray(-TAG_BYTES));
+}
+
 export interface KeyAt {
   readonly key: Uint8Array;
   readonly revision: Revision | null;
@@ -213,6 +228,10 @@ interface Methods {
   standing: [null, Standing];
   /** Responds with the next decisions that shard 0 has queued for a shard, or with none. */
   decisions: [{ readonly shard: number; readonly after: number }, readonly QueuedDecision[]];
+  /** Reads shard 0's current users and roles. The request is the `usersTag` that the caller has. */
+  users: [Uint8Array, SealedUsers];
+  /** Responds once the shard's reachable members have loaded the current users and roles. */
+  reloadUsers: [null, null];
 }
 
 export type Method = keyof Methods;
@@ -378,6 +397,8 @@ export const FORMATS: {
     }),
   ],
   decisions: [struct({ shard: u64, after: u64 }), list(queuedDecisionFormat)],
+  users: [bytes, struct({ version: u64, sealed: or(bytes, null) })],
+  reloadUsers: [nothing, nothing],
 };
 
 export const methodFormat: Format<Method> = oneOf(

@@ -81,6 +81,10 @@ export class CurrentReader implements StoredReader {
     return this.#read((reader) => reader.decisions(shard, after, max));
   }
 
+  users(): Uint8Array | undefined {
+    return this.#read((reader) => reader.users());
+  }
+
   preparedPart(id: number): PreparedPart | undefined {
     return this.#read((reader) => reader.preparedPart(id));
   }

@@ -65,7 +65,7 @@ async function respondToBatch(call: Call<object, BatchRequest>): Promise<Respons
 /** What one operation counts toward a body's JSON size limit: an object and eight fields. */
 const PARTS_OF_OPERATION = 9;
 
-function toRange(json: JsonRange, where: string): KeyRange {
+export function toRange(json: JsonRange, where: string): KeyRange {
   const { end, endBase64, prefix = false } = json;
   const given = [end !== undefined, endBase64 !== undefined, prefix].filter((one) => one).length;
   if (given > 1) {

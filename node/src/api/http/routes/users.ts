@@ -1,0 +1,227 @@
+/** Routes for users and roles. A PUT replaces the whole user or role, so it can be repeated. */
+import { hash } from "node:crypto";
+import {
+  NAMESPACE_BYTES_MAX,
+  PASSWORD_ID_CHARS,
+  type RoleInfo,
+  type RoleRequest,
+  roleInfoSchema,
+  roleListSchema,
+  roleRequestSchema,
+  type UserInfo,
+  type UserRequest,
+  userInfoSchema,
+  userListSchema,
+  userRequestSchema,
+} from "@kvcluster/protocol";
+import Type from "typebox";
+import {
+  ApiError,
+  findUser,
+  getRole,
+  getUser,
+  permissionsOf,
+  rangeToJson,
+  type StoredRole,
+  type StoredUser,
+  withNewUser,
+  withoutRole,
+  withoutUser,
+  withRole,
+  withUser,
+} from "../../../service/index.ts";
+import { type Call, jsonResponse, noContent, type Response, type Route, route } from "../route.ts";
+import { toRange } from "./transactions.ts";
+
+/** Maximum size of a user or a role in a request. */
+const BODY_BYTES_MAX = 256 * 1024;
+
+const params = { name: Type.String({ description: "Percent-encoded" }) };
+const deleted: Response = { type: "plain", status: 204, headers: [], body: "" };
+
+function nameOf(call: Pick<Call, "params">): string {
+  return call.params["name"] ?? "";
+}
+
+function passwordId(passwordHash: string): string {
+  return hash("sha256", passwordHash, "hex").slice(0, PASSWORD_ID_CHARS);
+}
+
+function describeUser({ name, passwordHashes, roles, namespace, managedBy }: StoredUser): UserInfo {
+  return {
+    name,
+    passwordIds: passwordHashes.map(passwordId),
+    roles,
+    ...(namespace !== undefined && { namespace }),
+    ...(managedBy !== undefined && { managedBy }),
+  };
+}
+
+function describeRole(role: StoredRole): RoleInfo {
+  const { name, managedBy } = role;
+  const permissions = permissionsOf(role).map((one) => ({
+    ...rangeToJson(one),
+    verbs: (["read", "write"] as const).filter((verb) =>
+      verb === "read" ? one.reads : one.writes,
+    ),
+  }));
+  return { name, permissions, ...(managedBy !== undefined && { managedBy }) };
+}
+
+/** Replaces each password ID with the hash that it identifies. @throws ApiError INVALID_BODY */
+function hashesOf({ passwords }: UserRequest, current: readonly string[]): readonly string[] {
+  const hashes = passwords?.map((password) => {
+    if (password.length !== PASSWORD_ID_CHARS) return password;
+    const kept = current.find((one) => passwordId(one) === password);
+    if (kept !== undefined) return kept;
+    throw new ApiError("INVALID_BODY", `the user has no password with the ID ${password}`);
+  });
+  return [...new Set(hashes ?? current)];
+}
+
+async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): Promise<Response> {
+  const { caller, service, body, query } = call;
+  const [name, { passwords, ...fields }] = [nameOf(call), body];
+  const { namespace = "" } = fields;
+  if (!namespace.isWellFormed() || Buffer.byteLength(namespace) > NAMESPACE_BYTES_MAX) {
+    const rule = `namespace must be Unicode of at most ${NAMESPACE_BYTES_MAX} bytes`;
+    throw new ApiError("INVALID_BODY", rule);
+  }
+  const directory = await service.users.change(caller, {
+    action: "putUser",
+    about: { user: name, ...fields, passwords: passwords?.length },
+    edit: (before) => {
+      const current = findUser(before, name);
+      const passwordHashes = hashesOf(body, current?.passwordHashes ?? []);
+      const ignoresPasswords = current?.ignoresPasswords === true && passwordHashes.length === 0;
+      const user = { name, ...fields, passwordHashes, ignoresPasswords };
+      return query.create === true ? withNewUser(before, user) : withUser(before, user);
+    },
+  });
+  return jsonResponse(describeUser(getUser(directory, name)));
+}
+
+async function putRole(call: Call<object, RoleRequest>): Promise<Response> {
+  const { caller, service, body } = call;
+  const name = nameOf(call);
+  const permissions = body.permissions.map((one, at) => {
+    const range = toRange(one, `permissions[${at}]`);
+    if (range.end === null && range.start.length === 0)
+      throw new ApiError("INVALID_KEY", `permissions[${at}] has an empty key, but isn't a range`);
+    return { ...range, reads: one.verbs.includes("read"), writes: one.verbs.includes("write") };
+  });
+  const directory = await service.users.change(caller, {
+    action: "putRole",
+    about: { role: name, ...body },
+    edit: (before) => withRole(before, { name, permissions, managedBy: body.managedBy }),
+  });
+  return jsonResponse(describeRole(getRole(directory, name)));
+}
+
+export const userRoutes: readonly Route[] = [
+  route({
+    method: "GET",
+    url: "/v1/users",
+    access: "admin",
+    mutates: false,
+    schema: { summary: "List the users", response: { 200: userListSchema } },
+    handler: async ({ caller, service }) =>
+      jsonResponse({ users: (await service.users.all(caller)).users.map(describeUser) }),
+  }),
+  route({
+    method: "GET",
+    url: "/v1/users/:name",
+    access: "admin",
+    mutates: false,
+    schema: { summary: "Get a user", params, response: { 200: userInfoSchema } },
+    handler: async (call) =>
+      jsonResponse(describeUser(await call.service.users.user(call.caller, nameOf(call)))),
+  }),
+  route({
+    method: "PUT",
+    url: "/v1/users/:name",
+    access: "admin",
+    mutates: true,
+    jsonBytesMax: BODY_BYTES_MAX,
+    schema: {
+      summary: "Create or replace a user",
+      params,
+      querystring: { create: Type.Boolean({ description: "Fail if the user exists" }) },
+      body: userRequestSchema,
+      response: { 200: userInfoSchema },
+    },
+    handler: putUser,
+  }),
+  route({
+    method: "DELETE",
+    url: "/v1/users/:name",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Delete a user",
+      params,
+      response: { 204: noContent("The user is deleted") },
+    },
+    handler: async (call) => {
+      const user = nameOf(call);
+      await call.service.users.change(call.caller, {
+        action: "deleteUser",
+        about: { user },
+        edit: (before) => withoutUser(before, user),
+      });
+      return deleted;
+    },
+  }),
+  route({
+    method: "GET",
+    url: "/v1/roles",
+    access: "admin",
+    mutates: false,
+    schema: { summary: "List the roles", response: { 200: roleListSchema } },
+    handler: async ({ caller, service }) =>
+      jsonResponse({ roles: (await service.users.all(caller)).roles.map(describeRole) }),
+  }),
+  route({
+    method: "GET",
+    url: "/v1/roles/:name",
+    access: "admin",
+    mutates: false,
+    schema: { summary: "Get a role", params, response: { 200: roleInfoSchema } },
+    handler: async (call) =>
+      jsonResponse(describeRole(await call.service.users.role(call.caller, nameOf(call)))),
+  }),
+  route({
+    method: "PUT",
+    url: "/v1/roles/:name",
+    access: "admin",
+    mutates: true,
+    jsonBytesMax: BODY_BYTES_MAX,
+    schema: {
+      summary: "Create or replace a role",
+      params,
+      body: roleRequestSchema,
+      response: { 200: roleInfoSchema },
+    },
+    handler: putRole,
+  }),
+  route({
+    method: "DELETE",
+    url: "/v1/roles/:name",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Delete a role, and revoke it from all users",
+      params,
+      response: { 204: noContent("The role is deleted") },
+    },
+    handler: async (call) => {
+      const role = nameOf(call);
+      await call.service.users.change(call.caller, {
+        action: "deleteRole",
+        about: { role },
+        edit: (before) => withoutRole(before, role),
+      });
+      return deleted;
+    },
+  }),
+];
