@@ -229,6 +229,9 @@ test("a token grants what was asked for and no more", async () => {
     { prefix: "b/", verbs: ["read", "write"] },
   ]);
   assert.deepEqual([claims.sub, claims.exp - claims.iat], ["ann", 7_200]);
+  const confined = await kv(["token", "--secret-file", file, "--namespace", "red/"]);
+  assert.equal(Object(jwt.decode(confined.out.trim())).kv_namespace, "red/");
+  assert.ok(!("kv_namespace" in claims));
   const unknown = await kv(["token", "--secret-file", file, "--verbs", "read,fly"]);
   assert.deepEqual([unknown.code, /no such verb: fly/.test(unknown.err)], [2, true]);
 });
