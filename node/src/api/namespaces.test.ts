@@ -7,7 +7,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { after, before, describe, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { bytes, putOf, rangeOf, watchOf } from "../../testing/api/grpc/requests.ts";
 import { until } from "../../testing/api/http/api.ts";
 import {
@@ -206,33 +207,53 @@ async function addNeighbors(node: TestNode): Promise<() => Promise<unknown>> {
 
 const served = endpoints.filter(({ rules }) => rules.inNamespace !== undefined);
 
-for (const [name, group] of Map.groupBy(served, shortName)) {
-  if (DIFFERENT.includes(name)) continue;
-  test(`${name} treats a namespace as the whole store`, async () => {
-    await using shared = await startApis();
-    await using single = await startApis();
-    const readNeighbors = await addNeighbors(shared);
-    const before = await readNeighbors();
-    const tenant = Client.in(shared, NAMESPACE);
-    const alone = new Client(single, single.bearer(readWrite));
-    // Bring both stores to the same revision, with the same last changes.
-    const revision = await tenant.seed("own");
+describe("a namespace is the whole store", () => {
+  const nodes = new AsyncDisposableStack();
+  let tenant: Client;
+  let alone: Client;
+  let readNeighbors: () => Promise<unknown>;
+  let neighborsData: unknown;
+  let seeded: { readonly at: number; readonly data: unknown };
+
+  /** Seeds both stores, at the same revision. */
+  async function seed(): Promise<void> {
+    const [at = 0] = await Promise.all([tenant.seed("own"), alone.seed("own")]);
+    seeded = { at, data: await alone.dump() };
+  }
+
+  before(async () => {
+    const [shared, single] = [nodes.use(await startApis()), nodes.use(await startApis())];
+    readNeighbors = await addNeighbors(shared);
+    neighborsData = await readNeighbors();
+    tenant = Client.in(shared, NAMESPACE);
+    alone = new Client(single, single.bearer(readWrite));
+    const { revision } = await tenant.send("PUT /v1/kv/a", "x");
     while ((await alone.send("PUT /v1/kv/a", "x")).revision < revision);
-    const count = samplesAt(0)[name]?.length ?? assert.fail(`add a sample of ${name} to this test`);
-    for (const endpoint of group) {
-      for (let index = 0; index < count; index += 1) {
-        const [at = 0] = await Promise.all([tenant.seed("own"), alone.seed("own")]);
-        const sample = samplesAt(at)[name]?.[index] ?? assert.fail();
-        const expected = comparable(await alone.call(endpoint, sample));
-        const title = `${endpoint.title}, sample ${index}`;
-        if (index === 0) assert.match(expected, /^20[01] (?!etcdserver|kvcluster)/, title);
-        assert.equal(comparable(await tenant.call(endpoint, sample)), expected, title);
-        assert.deepEqual(await tenant.dump(), await alone.dump(), title);
-      }
-    }
-    assert.deepEqual(await readNeighbors(), before);
+    await seed();
   });
-}
+  after(() => nodes.disposeAsync());
+
+  for (const endpoint of served) {
+    const name = shortName(endpoint);
+    if (DIFFERENT.includes(name)) continue;
+    test(`for ${endpoint.title}`, async () => {
+      const samples = samplesAt(0)[name] ?? assert.fail(`add a sample of ${name} to this test`);
+      for (const index of samples.keys()) {
+        const sample = samplesAt(seeded.at)[name]?.[index] ?? assert.fail();
+        const expected = comparable(await alone.call(endpoint, sample));
+        const actual = comparable(await tenant.call(endpoint, sample));
+        const [own, data] = [await tenant.dump(), await alone.dump()];
+        if (!isDeepStrictEqual(data, seeded.data)) await seed();
+        if (index === 0) assert.match(expected, /^20[01] (?!etcdserver|kvcluster)/);
+        assert.deepEqual([index, actual, own], [index, expected, data]);
+      }
+    });
+  }
+
+  test("and no neighbor's data has changed", async () => {
+    assert.deepEqual(await readNeighbors(), neighborsData);
+  });
+});
 
 test("every other method rejects a client in a namespace, even one with admin", async () => {
   await using node = await startApis();
@@ -301,7 +322,7 @@ test("another client's lease doesn't exist in a namespace, under any ID", async 
   await victim.seed("secret");
   for (const one of [admin, victim]) await one.send("POST /v1/leases", { ttlMs: 60_000 });
   await admin.send("POST /v1/leases", { id: "7", ttlMs: 60_000 });
-  const before = await admin.dump();
+  const original = await admin.dump();
   const stored: string[] = (await admin.send("GET /v1/leases")).leases
     .map(Object.values)
     .map(([id]: string[]) => id);
@@ -318,7 +339,7 @@ test("another client's lease doesn't exist in a namespace, under any ID", async 
     assert.equal(code, "INVALID_PARAMETER");
   }
   assert.deepEqual(await attacker.dump(), [[], []]);
-  assert.deepEqual(await admin.dump(), before);
+  assert.deepEqual(await admin.dump(), original);
   const { leases } = await victim.send("GET /v1/leases");
   assert.deepEqual([leases.length, leases[0].id, leases[1].id], [3, "7", "9"]);
   await victim.send("PUT /v1/kv/short?ttl=60000", "x");

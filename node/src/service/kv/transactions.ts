@@ -229,10 +229,11 @@ export class Transactions {
   #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
     const namespace = namespaceOf(caller.identity);
     if (namespace === null) return this.#runOnFullKeys(caller, request, responder);
-    const { limits } = this.#options;
-    return Promise.try(() =>
-      this.#runOnFullKeys(caller, toFullTransaction(namespace, request, limits), responder),
-    );
+    const run = async (): Promise<T> => {
+      const translated = toFullTransaction(namespace, request, this.#options.limits);
+      return await this.#runOnFullKeys(caller, translated, responder);
+    };
+    return run();
   }
 
   #runOnFullKeys<T>(
