@@ -84,7 +84,7 @@ export {
   withRole,
   withUser,
 } from "./users/directory.ts";
-export type { AppliedEvent, Change } from "./watch/changes.ts";
+export type { AppliedEvent, ClientChange } from "./watch/changes.ts";
 export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";
 export type { EventBatch, EventSource, WatchEncoder, WatchStream } from "./watch/stream.ts";
