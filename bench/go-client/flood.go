@@ -29,7 +29,7 @@ func logIn() *etcd.Client {
 	}))
 }
 
-// enableUsers gives etcd the users that KVCluster has in its policies file.
+// enableUsers gives etcd the users that flood.ts gives KVCluster, and turns on authentication.
 func enableUsers() {
 	client := must(etcd.New(etcd.Config{Endpoints: order.Endpoints}))
 	must(client.RoleAdd(ctx, "root"))

@@ -20,7 +20,7 @@ Exit codes:
   0  success
   1  any other error
   2  invalid arguments
-  3  no such key, member or lease
+  3  no such key, member, lease, user or role
   4  a condition did not hold (--if-revision, --if-absent, cas, txn)
   5  the token is missing, invalid or not authorized
   6  no node could serve the request; nothing was changed, try again
@@ -66,6 +66,9 @@ const byCode: Readonly<Record<string, ExitCode>> = {
   KEY_NOT_FOUND: exitCodes.notFound,
   MEMBER_NOT_FOUND: exitCodes.notFound,
   LEASE_NOT_FOUND: exitCodes.notFound,
+  USER_NOT_FOUND: exitCodes.notFound,
+  ROLE_NOT_FOUND: exitCodes.notFound,
+  USER_EXISTS: exitCodes.conditionFailed,
   CONDITION_FAILED: exitCodes.conditionFailed,
   UNAUTHENTICATED: exitCodes.notAllowed,
   TOKEN_INVALID: exitCodes.notAllowed,

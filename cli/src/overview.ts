@@ -53,6 +53,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     "can-i": "check a permission",
     token: "create a token from the secret",
     users: "manage users and their passwords",
+    roles: "manage the permissions of users",
     completion: "set up shell completion",
   },
 };

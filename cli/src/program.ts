@@ -17,6 +17,7 @@ import {
   addCheckCommand,
   addCopyEtcdCommand,
   addPeerCertsCommand,
+  addRolesCommands,
   addShardsCommands,
   addShellCommand,
   addUsersCommands,
@@ -96,7 +97,6 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   withOutput(program, streams, isJson);
   addStoreCommands(program, streams);
   addTokenCommand(program, streams);
-  addUsersCommands(program, streams);
   addPeerCertsCommand(program, streams);
   addLoginCommands(program, streams);
   addSnapshotCommands(program, streams);
@@ -125,6 +125,8 @@ export function addStoreCommands(program: Command, streams: CliStreams): void {
   addTopCommand(program, streams);
   addBenchCommand(program, streams);
   addCanICommand(program, streams);
+  addUsersCommands(program, streams);
+  addRolesCommands(program, streams);
   addShellCommand(program, streams, { create: createProgram, run: runProgram });
 }
 

@@ -34,6 +34,8 @@ const value = slot("value", "v");
 const count = slot("count", "3");
 const lease = slot("lease", "7");
 const member = slot("member", "node-1");
+const user = slot("name", "anna");
+const role = slot("name", "viewer");
 const shard = slot("shard", "0");
 const directory = makeDirectory();
 const file = slot("name", join(directory, "backup"));
@@ -69,6 +71,19 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   "lease revoke": [[lease]],
   "lease list": [[]],
   "lease show": [[lease]],
+  "users add": [
+    ["--prefix", key, "--verbs", slot("verb", "read"), member],
+    ["--no-password", "--namespace", key, "--role", role, member],
+  ],
+  "users rotate": [[user]],
+  "users retire": [[user]],
+  "users grant": [[user, role]],
+  "users revoke": [[user, role]],
+  "users remove": [[user]],
+  "users list": [[]],
+  "roles set": [["--prefix", key, "--verbs", slot("verb", "read"), role]],
+  "roles remove": [[role]],
+  "roles list": [[]],
   compact: [[count]],
   list: [
     [],
@@ -142,8 +157,6 @@ const backup = join(directory, "backup");
 mkdirSync(join(directory, "config"));
 const configEnv = { KV_CONFIG: join(directory, "config/contexts.json") };
 
-const policies = ["--file", slot("name", join(directory, "config/policies.yaml"))];
-
 /** Valid arguments for the commands that work on files and contact no node. */
 export const localCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   token: [
@@ -168,11 +181,6 @@ export const localCommands: Readonly<Record<string, readonly (readonly unknown[]
   logout: [["--context", slot("name", "prod")]],
   "context remove": [[slot("name", "prod")]],
   "copy-etcd": [[slot("name", "http://127.0.0.1:1"), slot("name", "http://127.0.0.1:2")]],
-  "users add": [[...policies, "--prefix", key, "--verbs", slot("verb", "read"), member]],
-  "users rotate": [[...policies, member]],
-  "users retire": [[...policies, member]],
-  "users remove": [[...policies, member]],
-  "users list": [policies],
   "snapshot import-etcd": [[file, slot("name", "http://127.0.0.1:2")]],
   "audit verify": [[file]],
   "peer-certs": [["--dir", slot("name", join(directory, "config/peers")), "--ttl", count, member]],

@@ -6,7 +6,7 @@
  *   LOCK LOCK.owner  see `lockDirectory`
  *   secrets/         HS256 secret of the tokens, secret and certificates of the peers, key ring of
  *                    the values, recovery key of the archive
- *   policies.yaml    users and policies; `kv users` edits it
+ *   policies.yaml    the policies
  *   token            a ready-made token
  *   ca.pem           the CA for clients; only while the cluster uses TLS
  *   node-N/          config.yaml, log, pid and data/ of each node

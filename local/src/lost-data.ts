@@ -59,7 +59,7 @@ export function adviseWithoutData({ settings, record, secrets }: LostCluster): s
     : key.startsWith(path + sep)
       ? `Don't delete or move ${path}: the recovery key is inside it, and the archive is ` +
         `unreadable without that key. Copy ${key} to another machine.`
-      : `Keep ${path}: the archive doesn't have its users and policies.`;
+      : `Keep ${path}: the archive doesn't have its policies.`;
   const named = settings.archive === "off" ? null : settings.archive;
   const url = record?.archive?.url ?? named;
   if (url === null && !hasKey) {

@@ -1,10 +1,10 @@
 /** Measures a client's latency while another client floods the same node, without rate limits. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
+import { KVStoreClient } from "@kvcluster/client";
 import { generatePassword } from "../../../client/src/password.ts";
 import {
   type BenchContext,
@@ -38,14 +38,15 @@ interface Round {
   readonly floodPerSecond: number;
 }
 
-async function writePolicies(directory: string): Promise<{ path: string; password: string }> {
-  const { password, hash } = await generatePassword();
-  const users = ["quiet", "flood"].map((name) => ({ name, passwordHashes: [hash] }));
-  const grants = [{ prefix: "", verbs: ["read", "write"] }];
-  const policies = [{ name: "users", match: { iss: "kvcluster-users" }, grants }];
-  const path = join(directory, "flood-policies.json");
-  writeFileSync(path, JSON.stringify({ users, policies }), { mode: 0o600 });
-  return { path, password };
+/** Adds the two users to KVCluster, with the role that the Go client gives them in etcd. */
+async function addUsers({ target }: RunningSystem, hash: string): Promise<void> {
+  const { endpoints, token, caFile } = target;
+  const tls = caFile === undefined ? {} : { tls: { ca: readFileSync(caFile, "utf8") } };
+  const urls = endpoints.map((one) => `${caFile === undefined ? "http" : "https"}://${one}`);
+  await using client = new KVStoreClient({ endpoints: urls, auth: { token }, ...tls });
+  for (const name of ["quiet", "flood"]) {
+    await client.admin.putUser(name, { passwords: [hash], roles: ["root"] });
+  }
 }
 
 async function runQuiet(context: BenchContext, target: Target, seconds: number): Promise<Result> {
@@ -106,10 +107,12 @@ function cellsOf(rounds: readonly Round[]): string[] {
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  const { path, password } = await writePolicies(context.directory);
+  const { password, hash } = await generatePassword();
   const measure = (running: RunningSystem) => measureSystem(context, running, password);
-  const env = { KVCLUSTER_AUTH_POLICIES_FILE: path };
-  const ours = await withSystem({ ...context, env }, "kvcluster", measure);
+  const ours = await withSystem(context, "kvcluster", async (running) => {
+    await addUsers(running, hash);
+    return await measure(running);
+  });
   const etcd = context.etcd === null ? [] : await withSystem(context, "etcd", measure);
   const rows = FLOODS.map((kind, row) => [
     kind,

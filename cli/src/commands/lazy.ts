@@ -24,32 +24,42 @@ export function addAuditCommands(program: Command, streams: CliStreams): void {
     .action(actionOf(streams, verify));
 }
 
+function collect(value: string, before: readonly string[] = []): string[] {
+  return [...before, value];
+}
+
+function withPermissionOptions(command: Command): Command {
+  return command
+    .option("--prefix <prefix>", "allow the keys with this prefix; may be repeated", collect)
+    .option("--all-keys", "allow every key")
+    .option("--verbs <verbs>", "read, write or both (default: read,write)");
+}
+
 export function addUsersCommands(program: Command, streams: CliStreams): void {
   const users = program
     .command("users")
-    .description("manage the users in a policies file; on Kubernetes, use spec.auth.users")
+    .description("manage the users, their passwords and their roles")
     .addHelpText(
       "after",
       "\nExample:\n  kv users add shop --prefix shop/ > shop.password\n" +
         "  kv --user shop --password-file shop.password put shop/open yes",
     );
   const declare = (usage: string, task: keyof typeof import("./users.ts")): Command =>
-    users
-      .command(usage)
-      .option("--file <file>", "the nodes' auth.policiesFile (default: that of make run)")
-      .action(
-        actionOf(
-          streams,
-          lazily(async () => (await import("./users.ts"))[task]),
-        ),
-      );
-  const collect = (prefix: string, before: readonly string[] = []): string[] => [...before, prefix];
+    users.command(usage).action(
+      actionOf(
+        streams,
+        lazily(async () => (await import("./users.ts"))[task]),
+      ),
+    );
   const chosen = ["--password-stdin", "read the password instead of generating one"] as const;
-  declare("add <name>", "add")
+  // In `kubectl kv`, `--namespace` is the Kubernetes namespace.
+  const isTaken = program.options.some(({ long }) => long === "--namespace");
+  const namespace = isTaken ? "--key-namespace" : "--namespace";
+  withPermissionOptions(declare("add <name>", "add"))
     .description("add a user and print its password")
-    .option("--prefix <prefix>", "also add a policy for these keys; may be repeated", collect)
-    .option("--all-keys", "also add a policy for every key")
-    .option("--verbs <verbs>", "the policy's verbs (default: read,write)")
+    .option("--role <role>", "grant an existing role; may be repeated", collect)
+    .option(`${namespace} <prefix>`, "a prefix that the user sees as the whole store")
+    .option("--no-password", "for a user with a client certificate")
     .option(...chosen);
   declare("rotate <name>", "rotate")
     .description("add a second password and print it")
@@ -57,8 +67,32 @@ export function addUsersCommands(program: Command, streams: CliStreams): void {
   declare("retire <name>", "retire").description(
     "remove the older password, which ends a rotation",
   );
-  declare("remove <name>", "remove").description("remove a user and the policy that add created");
+  declare("grant <name> <role>", "grant").description("give a user a role");
+  declare("revoke <name> <role>", "revoke").description("take a role from a user");
+  declare("remove <name>", "remove").description("remove a user and the role that add created");
   declare("list", "list").description("show the users");
+}
+
+export function addRolesCommands(program: Command, streams: CliStreams): void {
+  const roles = program
+    .command("roles")
+    .description("manage the roles, which are sets of permissions for users")
+    .addHelpText(
+      "after",
+      "\nExample:\n  kv roles set viewer --prefix shop/ --verbs read\n  kv users grant anna viewer",
+    );
+  const declare = (usage: string, task: "set" | "remove" | "list"): Command =>
+    roles.command(usage).action(
+      actionOf(
+        streams,
+        lazily(async () => (await import("./roles.ts"))[task]),
+      ),
+    );
+  withPermissionOptions(declare("set <name>", "set")).description(
+    "create a role, or replace its permissions",
+  );
+  declare("remove <name>", "remove").description("remove a role, and take it from all users");
+  declare("list", "list").description("show the roles");
 }
 
 export function addCheckCommand(program: Command, streams: CliStreams): void {

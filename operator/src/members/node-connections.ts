@@ -8,11 +8,8 @@ import { connect, type Socket } from "node:net";
 import { type ClientLimits, KVStoreClient, type KVStoreClientOptions } from "@kvcluster/client";
 import type { KvClaim } from "@kvcluster/protocol";
 import type { KVCluster, ObservedPod } from "../model/index.ts";
-import { podHost, ports } from "../model/index.ts";
+import { OPERATOR_NAME, podHost, ports } from "../model/index.ts";
 import type { ClusterKey, NodeAccess } from "../reconcile/index.ts";
-
-/** The `sub` of the operator's tokens, for the nodes' logs. */
-const OPERATOR_NAME = "kvcluster-operator";
 
 /** The operator's tokens grant only `admin`, because it never reads keys. */
 const grants: KvClaim = [{ prefix: "", verbs: ["admin"] }];

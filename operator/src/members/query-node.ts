@@ -14,12 +14,14 @@ export interface QueryOptions {
   readonly withShards?: boolean;
   /** Whether the leader is also queried for the backup status. */
   readonly withBackup?: boolean;
+  /** Whether the leader is also queried for the users. */
+  readonly withUsers?: boolean;
 }
 
 export async function queryNode(
   pod: string,
   client: KVStoreClient,
-  { withShards = false, withBackup = false }: QueryOptions = {},
+  { withShards = false, withBackup = false, withUsers = false }: QueryOptions = {},
 ): Promise<NodeView> {
   let readiness: Readiness;
   try {
@@ -33,12 +35,15 @@ export async function queryNode(
   }
   const hasMap = withShards && readiness.role === "leader" && readiness.leader !== null;
   // Only the cluster status is needed to manage members, so the other queries may fail.
-  const [status, own, shards, backup] = await Promise.all([
+  const [status, own, shards, backup, users] = await Promise.all([
     queryStatus(readiness, client),
     client.status({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull),
     hasMap ? client.admin.shards({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull) : null,
     withBackup && readiness.role === "leader"
       ? client.admin.backupStatus({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull)
+      : null,
+    withUsers && readiness.role === "leader"
+      ? client.admin.users({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull)
       : null,
   ]);
   const reasons = typeof status === "string" ? [...readiness.reasons, status] : readiness.reasons;
@@ -50,6 +55,7 @@ export async function queryNode(
     ...(readiness.detached === true ? { isDetached: true } : {}),
     ...(shards === null ? {} : { shards }),
     ...(backup === null ? {} : { backup }),
+    ...(users === null ? {} : { users }),
     reasons,
     status: typeof status === "string" ? null : status,
     version: own?.version ?? null,

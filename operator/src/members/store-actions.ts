@@ -8,6 +8,7 @@ import type {
   StoreAction,
 } from "../model/index.ts";
 import type { StoreResult } from "../reconcile/index.ts";
+import { changeUser } from "./change-user.ts";
 import type { LeadershipTransfers } from "./leadership-transfers.ts";
 import { MembersError } from "./members-error.ts";
 
@@ -47,6 +48,9 @@ export async function executeStoreAction(store: Store, action: StoreAction): Pro
       return { type: "done" };
     case "recoverShards":
       await leaderOf(store).admin.recoverShards({ shards: action.shards });
+      return { type: "done" };
+    case "updateUsers":
+      for (const change of action.changes) await changeUser(leaderOf(store), change);
       return { type: "done" };
     case "updateAddresses": {
       const addresses = addressesIn(store, action.member);

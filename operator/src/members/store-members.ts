@@ -45,7 +45,8 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
     // Query the backup status if backups are on, or if old encryption keys are to be deleted.
     const withBackup =
       shardOf === undefined && (backup ?? encryption.deleteOldKeysAfter) !== undefined;
-    const options = { withShards: hasSharding(cluster) || isShard(cluster), withBackup };
+    const withShards = hasSharding(cluster) || isShard(cluster);
+    const options = { withShards, withBackup, withUsers: !isShard(cluster) };
     return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client, options)));
   }
 

@@ -71,6 +71,7 @@ export {
   INTENT_ANNOTATION,
   memberAddresses,
   NODE_CONTAINER,
+  OPERATOR_NAME,
   ordinalOf,
   PLAN_ANNOTATION,
   POD_SELECTOR,
@@ -127,6 +128,7 @@ export type {
   KubeAction,
   Plan,
   StoreAction,
+  UserChange,
 } from "./plan/action.ts";
 export { planChildren } from "./plan/children/children.ts";
 export { namedConfigMaps } from "./plan/children/named-config-maps.ts";

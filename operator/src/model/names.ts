@@ -118,6 +118,12 @@ export const CERTIFICATE_ISSUER = "client-certificate";
 /** Pod annotation that the operator changes so that the kubelet refreshes the policies file. */
 export const ACCESS_ANNOTATION = "kvcluster.io/access";
 
+/** On the access ConfigMap: the spec's users, so that the Secrets of removed ones are found. */
+export const USERS_ANNOTATION = "kvcluster.io/users";
+
+/** The `sub` of the operator's tokens, and the `managedBy` of the users that it creates. */
+export const OPERATOR_NAME = "kvcluster-operator";
+
 /** The Secret with a user's password. */
 export function userSecretName(cluster: string, user: string): string {
   return `${cluster}-user-${user}`;

@@ -3,7 +3,13 @@
  * is one immutable value, and the only input of `plan` besides the operator's defaults.
  */
 
-import type { Alarm, BackupStatus, ClusterStatus, ShardsResponse } from "@kvcluster/protocol";
+import type {
+  Alarm,
+  BackupStatus,
+  ClusterStatus,
+  ShardsResponse,
+  UserInfo,
+} from "@kvcluster/protocol";
 import type { SavedStatus } from "./api/saved-status.ts";
 import type { KVCluster, KVRestore, RestoreStatus } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
@@ -224,6 +230,8 @@ export type NodeView =
       readonly shards?: ShardsResponse;
       /** The response to `GET /v1/backup`. Only the leader of shard 0 is queried for it. */
       readonly backup?: BackupStatus;
+      /** The response to `GET /v1/users`. Only the leader of shard 0 is queried for it. */
+      readonly users?: readonly UserInfo[];
       /** Why the node isn't ready, from `/readyz`. */
       readonly reasons: readonly string[];
       /** The response to `GET /v1/cluster`. Null if the node is blank or the request failed. */
@@ -299,12 +307,18 @@ export type ObservedOwnership = Pick<
   "name" | "isOwned" | "hasDeletedOwner" | "lacks"
 >;
 
+/** The hash of a password, and the ID by which the store reports it. */
+export interface PasswordHash {
+  readonly hash: string;
+  readonly id: string;
+}
+
 /** A user's Secret, without the password. */
 export interface ObservedPassword extends ObservedOwnership {
   /** The `passwordGeneration` that the user's password was made for; 0 if it has no usable one. */
   readonly generation: number;
   /** The hash of the current password, and that of the previous one if it's kept. */
-  readonly hashes: readonly string[];
+  readonly hashes: readonly PasswordHash[];
 }
 
 /** A CA that clients of a cluster trust. */

@@ -10,6 +10,7 @@ const storeActions: ReadonlySet<Action["type"]> = new Set<StoreAction["type"]>([
   "updateAddresses",
   "configureShards",
   "recoverShards",
+  "updateUsers",
 ]);
 
 export function isStoreAction(action: Action): action is StoreAction {
@@ -62,6 +63,7 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
     case "deleteChild":
     case "orphanStatefulSet":
     case "updatePassword":
+    case "updateUsers":
     case "refreshAccess":
     case "rotateKey":
     case "deleteKeys":
@@ -82,7 +84,13 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
   return "everything";
 }
 
-export function changesStatefulSet(action: Action): boolean {
+/** Reports whether an action is skipped because of earlier failures. */
+export function isBlocked(action: Action, held: Held): boolean {
+  if (held === "everything") return action.type !== "updateUsers";
+  return held === "statefulSet" && changesStatefulSet(action);
+}
+
+function changesStatefulSet(action: Action): boolean {
   return (
     action.type === "orphanStatefulSet" ||
     (action.type === "apply" && action.object.kind === "StatefulSet")

@@ -1,6 +1,6 @@
 /** Executes the planned actions, each at most once per reconcile. */
 import type { Action, StoreAction } from "../model/index.ts";
-import { actionKey, changesStatefulSet, type Held, heldBy, isStoreAction } from "./action-kinds.ts";
+import { actionKey, type Held, heldBy, isBlocked, isStoreAction } from "./action-kinds.ts";
 import type { Decision } from "./decision.ts";
 import { type Attempts, describeAction, type Failure } from "./failure.ts";
 import type { KubePort, MembersPort, StoreAccess } from "./ports.ts";
@@ -44,11 +44,8 @@ export class ActionRunner {
 
   /** Returns the actions that this reconcile hasn't tried yet and that no failure blocks. */
   remaining(actions: readonly Action[]): readonly Action[] {
-    if (this.#held === "everything") return [];
     return actions.filter(
-      (action) =>
-        !this.#tried.has(actionKey(action)) &&
-        !(this.#held === "statefulSet" && changesStatefulSet(action)),
+      (action) => !this.#tried.has(actionKey(action)) && !isBlocked(action, this.#held),
     );
   }
 

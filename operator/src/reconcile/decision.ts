@@ -71,7 +71,8 @@ export class Decision {
   }
 }
 
-function assertOneStoreAction({ actions }: Plan): void {
+function assertOneStoreAction(plan: Plan): void {
+  const actions = plan.actions.filter(({ type }) => type !== "updateUsers");
   const at = actions.findIndex(isStoreAction);
   const action = actions[at];
   if (action === undefined || at === actions.length - 1) return;

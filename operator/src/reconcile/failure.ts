@@ -91,6 +91,8 @@ export function describeAction(action: Action): string {
       return "update the shard map";
     case "recoverShards":
       return "rejoin the recovered shards";
+    case "updateUsers":
+      return "update the users";
     case "bootstrap":
       return `bootstrap ${action.pod}`;
     case "addMember":

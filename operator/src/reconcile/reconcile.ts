@@ -5,8 +5,8 @@
  *
  * The order keeps it safe. Kubernetes objects are repaired from the caches before the nodes are
  * queried, so an unavailable store never blocks a repair. Irreversible actions and all requests to
- * the store are planned on a fresh read. At most one action changes the store in a pass. The status
- * is written even if actions failed.
+ * the store are planned on a fresh read. At most one action changes its members or shards in a
+ * pass. The status is written even if actions failed.
  */
 import {
   conditionOf,

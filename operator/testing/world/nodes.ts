@@ -12,6 +12,7 @@ import type { Random } from "./random.ts";
 import { checkMove, checkReplacement, checkScaleDown, isToMove, Violation } from "./rules.ts";
 import type { SimStore } from "./store.ts";
 import { type Disk, quorumOf } from "./store.ts";
+import type { SimUsers } from "./users.ts";
 import type { SimClaim } from "./volumes.ts";
 
 const CAUGHT_UP = 100;
@@ -26,6 +27,7 @@ interface World {
   readonly cluster: KVCluster;
   readonly kubernetes: SimKubernetes;
   readonly store: SimStore;
+  readonly users: SimUsers;
   readonly random: Random;
   readonly now: number;
   readonly clockErrorMs: number;
@@ -88,7 +90,9 @@ export class SimNodes {
       disk.alarm == null ? {} : { alarms: [{ code: disk.alarm, message: disk.alarm }] };
     const phase = isBeingDeleted ? "draining" : "serving";
     const shards = isReady ? this.#world.reportShards(pod) : {};
-    return { ...base, ...alarms, ...shards, phase, isReady, status };
+    const isLeader = status.node.role === "leader";
+    const users = isLeader ? { users: [...this.#world.users.stored.values()] } : {};
+    return { ...base, ...alarms, ...shards, ...users, phase, isReady, status };
   }
 
   /**
@@ -145,6 +149,10 @@ export class SimNodes {
       }
       case "drainNode":
         this.#drainNode(action.pod);
+        break;
+      case "updateUsers":
+        assert.ok(store.leader !== null, "no leader");
+        for (const change of action.changes) this.#world.users.change(change);
         break;
       case "updateAddresses":
         throw new Violation("no address is wrong");

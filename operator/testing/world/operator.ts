@@ -92,8 +92,9 @@ export class SimOperator {
       this.#reported.add(key);
     }
     const asked = plan.actions.filter(({ type }) => storeTypes.has(type));
+    const last = plan.actions.findLast(({ type }) => type !== "updateUsers");
     if (asked.length > 1) throw new Violation("two store actions in a plan");
-    if (asked[0] !== undefined && plan.actions.at(-1) !== asked[0]) {
+    if (asked[0] !== undefined && last !== asked[0]) {
       throw new Violation("a store action is not the last");
     }
     if (view.cluster.spec.paused && plan.actions.length > 0) {

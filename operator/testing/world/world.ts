@@ -29,6 +29,7 @@ import { SimRecovery } from "./recovery.ts";
 import { SimRestore } from "./restore.ts";
 import { checkData, Violation } from "./rules.ts";
 import { SimStore } from "./store.ts";
+import { SimUsers } from "./users.ts";
 import {
   observeAnnotations,
   resizeClaim,
@@ -74,6 +75,7 @@ export class World {
   store: SimStore;
   readonly nodes: SimNodes = new SimNodes(this);
   readonly recovery: SimRecovery = new SimRecovery(this);
+  readonly users: SimUsers = new SimUsers();
   readonly certificates: SimCertificates;
   /** Objects that the operator applied, by `KIND/NAME`. */
   readonly children: Map<string, KubeObject> = new Map();
@@ -102,6 +104,8 @@ export class World {
   /** Simulates a mutating admission webhook. */
   webhook: (object: KubeObject) => KubeObject = (object) => object;
   readonly restore: SimRestore = new SimRestore(this);
+  /** The access annotation of each pod, by name. */
+  readonly #accessMarks = new Map<string, string>();
   readonly #history: KubeView[] = [];
   #cluster: KVCluster | null = null;
   #clustersCreated = 0;
@@ -303,10 +307,14 @@ export class World {
       // Report no webhook changes here, because the operator keeps track of those itself.
       mutations: new Map(),
       secrets: new Map(this.secrets),
+      passwords: new Map(this.users.passwords),
       unmanaged: new Set(this.unmanaged),
       configMaps: new Map(),
       statefulSet: kubernetes.observedStatefulSet(),
-      pods: kubernetes.observedPods(),
+      pods: kubernetes.observedPods().map((pod) => {
+        const accessMark = this.#accessMarks.get(pod.name);
+        return accessMark === undefined ? pod : { ...pod, accessMark };
+      }),
       rejectedPods: kubernetes.rejectedPods(),
       claims: kubernetes.observedClaims(this.#cluster),
       restorePod: this.restore.observe(),
@@ -393,10 +401,14 @@ export class World {
       case "renewCertificates":
         this.certificates.renew(this.cluster, this.now);
         break;
+      case "updatePassword":
+        this.users.updatePassword(this.cluster, action.user);
+        break;
+      case "refreshAccess":
+        this.#accessMarks.set(action.pod, action.mark);
+        break;
       case "writeShard":
       case "deleteShardObject":
-      case "updatePassword":
-      case "refreshAccess":
       case "rotateKey":
       case "deleteKeys":
         throw new Violation(`no simulation of ${action.type}`);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { generatePassword, passwordId } from "@kvcluster/client/password";
 import { StoreMembers } from "../../../operator/src/members/index.ts";
 import type {
   KVCluster,
@@ -10,6 +11,7 @@ import type {
   ObservedPod,
   StoreAction,
 } from "../../../operator/src/model/index.ts";
+import { OPERATOR_NAME, type UserChange } from "../../../operator/src/model/index.ts";
 import type { StoreAccess } from "../../../operator/src/reconcile/index.ts";
 import { clusterWith } from "../../../operator/testing/model/desired.ts";
 import { DEADLINE, TestCluster } from "../harness/cluster.test-kit.ts";
@@ -303,5 +305,35 @@ test(
     assert.equal(operator.members.connections, 1);
     operator.members.forget(operator.resource.metadata);
     assert.equal(operator.members.connections, 0);
+  },
+);
+
+test(
+  "the operator changes its own users, keeps their roles, and leaves others alone",
+  DEADLINE,
+  async () => {
+    await using operator = new Operator();
+    await operator.form(1);
+    const { admin } = operator.cluster.client();
+    const change = (...changes: UserChange[]) => operator.do({ type: "updateUsers", changes });
+    const stored = async () => (await operator.queryNode("node-1")).users;
+    const other = await admin.putUser("other", { roles: [] });
+    const [old, fresh] = [(await generatePassword()).hash, (await generatePassword()).hash];
+    await change({ type: "create", name: "app", user: { passwords: [old] } });
+    await admin.putUser("app", { roles: ["root"], managedBy: OPERATOR_NAME });
+    const user = { passwords: [fresh, old], namespace: "/app/" };
+    await change(
+      { type: "create", name: "other", user },
+      { type: "update", name: "other", user },
+      { type: "delete", name: "other" },
+      { type: "update", name: "app", user },
+    );
+    const passwordIds = user.passwords.map(passwordId);
+    assert.deepEqual(await stored(), [
+      { name: "app", passwordIds, roles: ["root"], namespace: "/app/", managedBy: OPERATOR_NAME },
+      other,
+    ]);
+    await change({ type: "delete", name: "app" }, { type: "delete", name: "app" });
+    assert.deepEqual(await stored(), [other]);
   },
 );

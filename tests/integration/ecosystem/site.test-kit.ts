@@ -80,11 +80,12 @@ async function configure({ users, hasTls, auth }: SiteOptions, write: Site["writ
     return { CA, CERT: write(`${name}.pem`, cert), KEY: write(`${name}.key`, key) };
   };
   const environments = new Map<string, Record<string, string>>();
-  const rules: { users: object[]; policies: object[] } = { users: [], policies: [] };
+  const hashes = new Map<string, string>();
+  const rules: { policies: object[] } = { policies: [] };
   for (const [name, grant] of Object.entries(users)) {
     const { password, hash } = await generatePassword();
     environments.set(name, { NAME: name, PASSWORD: password, ...(hasTls && (await issue(name))) });
-    rules.users.push({ name, passwordHashes: [hash] });
+    hashes.set(name, hash);
     for (const iss of [USER_ISSUER, "client-certificate"]) {
       rules.policies.push({ name: `${name}-${iss}`, match: { iss, sub: name }, grants: [grant] });
     }
@@ -95,7 +96,7 @@ async function configure({ users, hasTls, auth }: SiteOptions, write: Site["writ
     ...(hasTls && { tls: { certificateFile: CERT, keyFile: KEY, identityCaFile: CA } }),
   };
   const options: ClusterOptions = { settings, servesEtcd: true, ...(hasTls && { ca: ca.cert }) };
-  return { environments, options };
+  return { environments, hashes, options };
 }
 
 type Scenario = (site: Site) => Promise<void>;
@@ -124,7 +125,7 @@ async function runOn(
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   };
-  const { environments, options } = await configure(setup, write);
+  const { environments, hashes, options } = await configure(setup, write);
   const started: Program[] = [];
   const start: Site["start"] = (command, more = {}) => {
     const env = { PATH: process.env["PATH"], HOME: directory, ...more.env };
@@ -134,6 +135,10 @@ async function runOn(
   };
   const passwordOf = (user: string) => environments.get(user)?.["PASSWORD"] ?? assert.fail(user);
   const play = async (cluster: TestCluster): Promise<void> => {
+    for (const [name, hash] of hashes) {
+      const user = { passwords: [hash], roles: [] };
+      await cluster.change(`add user ${name}`, (admin) => admin.putUser(name, user));
+    }
     const endpoints = cluster.nodes.map(({ etcdAddress }) => etcdAddress);
     const environmentOf = (user: string) => ({
       ENDPOINTS: endpoints.join(),

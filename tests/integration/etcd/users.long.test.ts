@@ -21,22 +21,16 @@ import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.tes
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const directory = makeDirectory();
-const policiesFile = join(directory, "policies.yaml");
 
-async function users(...args: readonly string[]): Promise<string> {
-  const { code, out, err } = await kv(["users", ...args, "--file", policiesFile], {
-    stdin: "pass:wörd\n",
-  });
+async function users(cluster: TestCluster, ...args: readonly string[]): Promise<string> {
+  const endpoints = cluster.nodes.map((node) => node.clientAddress).join(",");
+  const env = { KV_ENDPOINTS: endpoints, KV_TOKEN: await cluster.adminToken() };
+  const { code, out, err } = await kv(["users", ...args], { env, stdin: "pass:wörd\n" });
   assert.equal(code, 0, err);
   return out.trim();
 }
 
-const app = await users("add", "app", "--prefix", "app/");
-const fleet = await users("add", "fleet");
-const web = [await users("add", "web", "--prefix", "web/"), await users("rotate", "web")] as const;
-await users("add", "guest", "--password-stdin");
-
-const auth = { policiesFile, loginLifetimeMs: 8000, clockSkewMs: 0 };
+const auth = { loginLifetimeMs: 8000, clockSkewMs: 0 };
 const onShared = shareCluster({ servesEtcd: true, settings: { auth, audit: { file: "-" } } });
 
 function etcdctlAs(cluster: TestCluster, user: string) {
@@ -82,6 +76,7 @@ test(
   "a login token stays valid past its TTL while it's in use, but its streams end when the user is removed",
   DEADLINE,
   onShared(async (cluster, t) => {
+    const app = await users(cluster, "add", "app", "--prefix", "app/");
     const etcdctl = etcdctlAs(cluster, `app:${app}`);
     const lease = /lease (\w+)/.exec(await etcdctl.run("lease", "grant", "15"))?.[1] ?? "";
     const renewer = etcdctl.start(t, "lease", "keep-alive", lease);
@@ -113,7 +108,7 @@ test(
       () => watcher.output.includes("late") && renewer.output.includes("keepalived"),
     );
 
-    await users("remove", "app");
+    await users(cluster, "remove", "app");
     await eventually("the token is rejected", async () => (await own.statusWith(token)) === 16);
     await eventually("the watch has ended", () => watcher.child.exitCode !== null);
     await eventually("the renewals have ended", () =>
@@ -128,6 +123,8 @@ test(
   DEADLINE,
   onShared(async (cluster, t) => {
     const endpoints = cluster.nodes.map((node) => node.clientAddress).join(",");
+    const first = await users(cluster, "add", "web", "--prefix", "web/");
+    const web = [first, await users(cluster, "rotate", "web")] as const;
     const passwordFile = join(directory, "password");
     writeFileSync(passwordFile, `${web[0]}\n`);
     const client = new KVStoreClient({ endpoints, auth: { user: "web", passwordFile } });
@@ -138,7 +135,7 @@ test(
     const env = { KV_ENDPOINTS: endpoints, KV_USER: "web", KV_PASSWORD: web[0] };
     assert.equal((await kv(["get", "web/a"], { env })).out, "1");
     writeFileSync(passwordFile, web[1]);
-    await users("retire", "web");
+    await users(cluster, "retire", "web");
     for (const { clientAddress } of cluster.nodes) {
       await eventually("the old password is rejected", async () =>
         (await kv(["get", "web/a", "--endpoints", clientAddress], { env })).err.includes(
@@ -172,6 +169,7 @@ test(
   "500 clients can log in at once while passwords are being guessed from their address",
   DEADLINE,
   onShared(async (cluster, t) => {
+    const fleet = await users(cluster, "add", "fleet");
     const attacker = connectTo(cluster, t);
     const guesses = Array.from({ length: 100 }, (_, at) => attacker.logIn("fleet", `guess ${at}`));
     const logins = Array.from({ length: 500 }, () => connectTo(cluster, t).logIn("fleet", fleet));
@@ -189,6 +187,7 @@ test(
   "a user without grants gets the status, and the etcd URL of every member",
   DEADLINE,
   onShared(async (cluster) => {
+    await users(cluster, "add", "guest", "--password-stdin");
     const etcdctl = etcdctlAs(cluster, "guest:pass:wörd");
     const status = JSON.parse(await etcdctl.run("endpoint", "status", "--cluster", "-w", "json"));
     assert.deepEqual(

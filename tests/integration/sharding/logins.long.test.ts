@@ -26,7 +26,6 @@ test(
     const { password, hash } = await generatePassword();
     const grants = [{ prefix: "", verbs: ["read"] }];
     const rules = {
-      users: [{ name: "app", passwordHashes: [hash] }],
       policies: [{ name: "app", match: { iss: USER_ISSUER }, grants }],
     };
     const policiesFile = directory.write("policies.json", JSON.stringify(rules));
@@ -35,6 +34,7 @@ test(
     t.after(() => store.destroy());
     await store.check(async () => {
       await store.start();
+      await store.via(0).admin.putUser("app", { passwords: [hash], roles: [] });
       const [home, other, absent] = store.nodes;
       assert.ok(home && other && absent);
       const logIn = async (): Promise<string> => {

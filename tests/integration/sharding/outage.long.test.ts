@@ -29,7 +29,6 @@ const PREFIXES = ["a/", "b/", "c/"];
 const directory = makeDirectory();
 const { password, hash } = await generatePassword();
 const rules = {
-  users: [{ name: "app", passwordHashes: [hash] }],
   policies: [
     { name: "app", match: { iss: USER_ISSUER }, grants: [{ prefix: "", verbs: ["read"] }] },
   ],
@@ -42,6 +41,7 @@ let sites = 0;
 before(() =>
   store.check(async () => {
     await store.start();
+    await store.via(0).admin.putUser("app", { passwords: [hash], roles: [] });
     await store.move("b/", 1);
     await store.move("c/", 2);
     token = await store.shard(0).adminToken();

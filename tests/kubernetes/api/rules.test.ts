@@ -153,6 +153,8 @@ const cases: readonly Case[] = [
   ...labelNameCases([...policy, "namespaces", 0]),
   ...labelNameCases([...policy, "users", 0]),
   ...labelNameCases(["auth", "users", 0, "name"]),
+  [["auth", "users", 0, "namespace"], "/bücher/", "must be ASCII"],
+  [[...policy, "namespace"], "/a b/", "must be ASCII"],
   [policy, { name: "p", grants: onlyNamespaces.grants }, "say who is meant: give at least one of"],
   [[...policy, "claims", "issuer"], "https://nobody.example", "claims.issuer must be", ["auth"]],
   [["auth", "serviceAccountTokens"], false, "these policies need service-account", ["auth"]],

@@ -54,13 +54,16 @@ export const fullSpec: JsonObject = {
         jwksUrl: "https://id.example/keys",
       },
     ],
-    users: [{ name: "patroni", passwordGeneration: 2, keepPreviousPassword: false }],
+    users: [
+      { name: "patroni", passwordGeneration: 2, keepPreviousPassword: false, namespace: "/a/" },
+    ],
     policies: [
       {
         name: "app",
         serviceAccounts: [{ name: "app" }, { name: "job", namespace: "batch" }],
         namespaces: ["batch"],
         users: ["patroni"],
+        namespace: "/a/",
         claims: { issuer: "https://login.example", match: { groups: ["kv-users", "kv-admins"] } },
         grants: [
           { prefix: "app/", verbs: ["read", "write"] },

@@ -24,7 +24,7 @@ async function update(name: string, user: JsonObject | null) {
   const { data } = JSON.parse(await server().kube.text(pathOf(name)));
   return {
     password: atob(data?.password ?? ""),
-    hashes: typeof live === "object" ? live.hashes : [],
+    hashes: typeof live === "object" ? live.hashes.map(({ hash }) => hash) : [],
   };
 }
 

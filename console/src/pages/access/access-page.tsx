@@ -19,6 +19,7 @@ import { pathOf, questionIn, questionOf, summarize } from "./question.ts";
 import { QuestionForm } from "./question-form.tsx";
 import { Quotas } from "./quotas.tsx";
 import { GrantList, Keys, Policies } from "./rules.tsx";
+import { UsersAndRoles } from "./users.tsx";
 
 const REFRESH_MS = 10_000;
 
@@ -55,6 +56,7 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
       <QuestionForm question={question} />
       {value === null || isOther ? null : (
         <>
+          {valuePath.includes("?") ? null : <UsersAndRoles />}
           <Policies policies={value.policies} />
           {valuePath.includes("?") ? null : <Quotas quotas={value.quotas} />}
           <Keys keys={value.keys} isFiltered={valuePath.includes("?")} />

@@ -1,5 +1,5 @@
 /** Reads and writes the Secrets of users. Passwords never appear in an error or a log. */
-import { generatePassword } from "@kvcluster/client/password";
+import { generatePassword, passwordId } from "@kvcluster/client/password";
 import { PASSWORD_HASH_PATTERN } from "@kvcluster/protocol";
 import {
   CLUSTER_LABEL,
@@ -31,7 +31,7 @@ function observePassword(secret: LiveObject, cluster: KVCluster): ObservedPasswo
     return "unmanaged";
   const text = (key: Key): string => Buffer.from(secretBytes(secret, key) ?? []).toString();
   const hashes = text("hashes").split("\n", 2);
-  // Nodes would reject the whole policies file because of one malformed hash.
+  // The store would reject a malformed hash.
   const isUsable =
     text("password") !== "" &&
     /^[1-9]\d*$/.test(text("generation")) &&
@@ -39,7 +39,7 @@ function observePassword(secret: LiveObject, cluster: KVCluster): ObservedPasswo
   return {
     ...observeOwnership(secret, cluster),
     generation: isUsable ? Number(text("generation")) : 0,
-    hashes: isUsable ? hashes : [],
+    hashes: isUsable ? hashes.map((hash) => ({ hash, id: passwordId(hash) })) : [],
   };
 }
 
@@ -80,7 +80,7 @@ export async function updatePassword(
     const metadata = retainedMetadata(cluster, target.key.name);
     return await createObject(connection, { apiVersion, kind, metadata, data }, CONCEALED);
   };
-  const current = live?.hashes.slice(0, 1) ?? [];
+  const current = live?.hashes.slice(0, 1).map(({ hash }) => hash) ?? [];
   if (user === undefined) {
     await write(null);
   } else if (change === "dropPrevious") {

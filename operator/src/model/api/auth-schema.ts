@@ -201,6 +201,15 @@ const clientLimits = Type.Object(
 
 const userName = text("Name of a user.", { max: 63, rules: [nameRule] });
 
+function keyNamespace(who: string) {
+  const description =
+    `A key prefix that ${who} as the whole store, such as \`/tenants/shop/\`. ` +
+    "Grants are relative to it. It isn't a Kubernetes namespace.";
+  // With only ASCII, the limit in characters is also the nodes' limit in bytes.
+  const rule = { rule: "self.matches('^[!-~]+$')", message: "must be ASCII, without spaces" };
+  return Type.Optional(text(description, { max: 128, rules: [rule] }));
+}
+
 const user = Type.Object(
   {
     name: userName,
@@ -213,8 +222,9 @@ const user = Type.Object(
       "Also accept the password before the current one. Set it to false to end a rotation.",
       true,
     ),
+    namespace: keyNamespace("the user sees"),
   },
-  { description: "A user who logs in with a password. Only policies grant it permissions." },
+  { description: "A user who logs in with a password. Policies grant it permissions." },
 );
 
 const policy = Type.Object(
@@ -233,13 +243,14 @@ const policy = Type.Object(
     ),
     users: Type.Optional(
       list(userName, {
-        description: "These users of `auth.users`.",
+        description: "These users of the store, such as those of `auth.users`.",
         min: 1,
         max: 64,
         unique: "value",
       }),
     ),
     claims: Type.Optional(claims),
+    namespace: keyNamespace("they see"),
     grants: list(grant, { description: "The permissions that they get.", min: 1, max: 64 }),
     limits: Type.Optional(clientLimits),
   },
@@ -280,7 +291,7 @@ export const authSchema = Type.Object(
     users: list(user, {
       description:
         "Users. The operator generates the Secret `NAME-user-USER` for each, with the keys " +
-        "`username` and `password`.",
+        "`username` and `password`. It never changes users that others created.",
       max: 64,
       default: [],
       unique: "name",

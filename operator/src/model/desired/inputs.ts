@@ -1,5 +1,4 @@
 /** Everything that a KVCluster's child objects depend on. The operator's version is excluded. */
-import type { User } from "@kvcluster/protocol";
 import type { KVCluster } from "../api/types.ts";
 import type { Capabilities, IssuerView, OperatorDefaults } from "../observed.ts";
 
@@ -17,8 +16,6 @@ export interface DesiredInputs {
   readonly caCerts?: string;
   /** The time of the last `kubectl rollout restart`, which the pod template has to keep. */
   readonly restartedAt?: string | undefined;
-  /** The users that have a password. Default: none. */
-  readonly users?: readonly User[];
   readonly defaults: OperatorDefaults;
   readonly capabilities: Capabilities;
 }

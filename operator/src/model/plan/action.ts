@@ -1,5 +1,5 @@
 /** The actions that the operator can plan. Each is idempotent, so it's safe to repeat. */
-import type { ShardAddress, ShardingRequest } from "@kvcluster/protocol";
+import type { ShardAddress, ShardingRequest, UserRequest } from "@kvcluster/protocol";
 import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
 import type { RecoveredIds } from "../observed.ts";
@@ -121,8 +121,27 @@ export type KubeAction =
       readonly why: string;
     };
 
-/** A request to the store. A plan has at most one, as its last action. */
+/** A change to one of the operator's users. An update keeps the roles that the user has. */
+export type UserChange =
+  | { readonly type: "delete"; readonly name: string }
+  | {
+      readonly type: "create" | "update";
+      readonly name: string;
+      readonly user: Pick<UserRequest, "passwords" | "namespace">;
+    };
+
+/**
+ * Changes the store's users, in order. It follows all other actions, even if they fail, so that it
+ * never delays a repair and no repair delays a revocation.
+ */
+export interface UsersAction {
+  readonly type: "updateUsers";
+  readonly changes: readonly UserChange[];
+}
+
+/** A request to the store. Apart from a UsersAction, a plan has at most one, at its end. */
 export type StoreAction =
+  | UsersAction
   | { readonly type: "bootstrap"; readonly pod: string }
   /**
    * Adds a learner through the leader, then tells the empty node to join with that learner's ID. If
@@ -167,7 +186,7 @@ export interface EventIntent {
 
 /** The result of `plan`: what to execute, record and write. */
 export interface Plan {
-  /** Executed in order until one fails. KubeActions come first, then at most one StoreAction. */
+  /** Executed in order until one fails. KubeActions come first, then StoreActions. */
   readonly actions: readonly Action[];
   /** Kubernetes Events that tell the user why the planned actions are taken. */
   readonly events: readonly EventIntent[];

@@ -1,7 +1,7 @@
 /**
  * The planner: a pure function from an observation to the next safe actions. Kubernetes objects are
  * reconciled first. Then the first step that can act does (steps/steps.ts). At most one action
- * changes the store, and it comes last.
+ * changes the store's members or shards. Only the changes to its users come after that.
  */
 
 import type { Observed, OperatorDefaults } from "../observed.ts";
@@ -12,6 +12,7 @@ import { withInheritedStatus } from "./facts/recreation.ts";
 import { requeueMs } from "./limits.ts";
 import { planRequests } from "./recovery/requests.ts";
 import { withCurrentGeneration } from "./recovery/volume-generation.ts";
+import { planUsers } from "./secrets/users.ts";
 import { spreadLeader } from "./sharding/leaders.ts";
 import { planShards, type ShardsPlan } from "./sharding/plan.ts";
 import { findAvailable } from "./status/available.ts";
@@ -69,9 +70,10 @@ export function createPlanner(
     const acts: readonly Action[] = outcome.act?.actions ?? shards.requests;
     const requests = planRequests(facts, observed.restores);
     const { bookkeeping = [] } = children;
+    const users = facts.recovery === null ? planUsers(observed) : [];
     const actions = facts.spec.paused
       ? []
-      : [...requests, ...children.actions, ...bookkeeping, ...shards.actions, ...acts];
+      : [...requests, ...children.actions, ...bookkeeping, ...shards.actions, ...acts, ...users];
     return {
       actions,
       events: outcome.act?.events ?? [],

@@ -114,7 +114,7 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
   },
 };
 
-/** Adds and removes a user. Each change waits until the kubelets update the pods' files. */
+/** Adds and removes a user, which the operator does through the store's API. */
 export async function checkLogin({ stage, store, app }: Access): Promise<void> {
   const patience = { withinMs: 60_000 };
   const before = await store.uids();

@@ -5,7 +5,7 @@
  */
 
 import type { KubeObject } from "../../kube-object.ts";
-import { ISSUER_ANNOTATION } from "../../names.ts";
+import { ISSUER_ANNOTATION, USERS_ANNOTATION } from "../../names.ts";
 import type { IssuerView, Observed } from "../../observed.ts";
 import { namesOf } from "../../store.ts";
 import type { DesiredInputs } from "../inputs.ts";
@@ -17,11 +17,15 @@ export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {
   const { cluster, issuer } = inputs;
   const { clientCaCerts } = cluster.spec.etcd;
   const isShared = cluster.spec.auth.serviceAccountTokens && issuer.type === "known";
+  const users = cluster.spec.auth.users.map(({ name }) => name).join(" ");
   return {
     apiVersion: "v1",
     kind: "ConfigMap",
     metadata: childMetadata(cluster, namesOf(cluster).accessConfigMap, {
-      annotations: isShared ? { [ISSUER_ANNOTATION]: issuer.issuers.join(" ") } : {},
+      annotations: {
+        ...(isShared ? { [ISSUER_ANNOTATION]: issuer.issuers.join(" ") } : {}),
+        ...(users === "" ? {} : { [USERS_ANNOTATION]: users }),
+      },
     }),
     data: {
       "policies.yaml": `${JSON.stringify(policyFile(inputs), null, 2)}\n`,

@@ -56,7 +56,7 @@ export function policyErrors({ spec }: KVCluster): readonly string[] {
 }
 
 type Match = Policy["match"];
-type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer" | "users">;
+type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer">;
 
 /** Escapes a name's trailing asterisk, which a policy would otherwise treat as a wildcard. */
 function literal(name: string): string {
@@ -81,12 +81,13 @@ function serviceAccountMatches(
 
 /** Expands a policy of the spec to up to four node policies, one for each kind of subject. */
 function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | null): Policy[] {
-  const { claims, limits, users } = spec;
+  const { claims, limits, users, namespace: keyPrefix } = spec;
   const grants = spec.grants.map(({ prefix, verbs }) => ({ prefix, verbs }));
   const named = (part: string, match: Match): Policy => ({
     name: `${spec.name}/${part}`,
     match,
     grants,
+    ...(keyPrefix === undefined ? {} : { namespace: keyPrefix }),
     ...(limits === undefined ? {} : { limits }),
   });
   const claimsIssuer = claims?.issuer ?? issuer;
@@ -104,14 +105,13 @@ function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | 
 }
 
 /** Policies for service accounts are left out while the API server's issuer is unknown. */
-export function policyFile({ cluster, issuer, users = [] }: PolicyInputs): PolicyFile {
+export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
   const { metadata, spec } = cluster;
   const issuers = issuer.type === "known" ? issuer.issuers : [];
   const own = issuers.length > 1 ? issuers : (issuers[0] ?? null);
   const quotas = spec.auth.quotas.filter(hasUsablePrefix);
   return {
     ...(quotas.length === 0 ? {} : { quotas }),
-    ...(users.length === 0 ? {} : { users }),
     policies: spec.auth.policies
       .filter((policy) => policyError(policy) === null)
       .flatMap((policy) => policiesOf(policy, metadata.namespace, own)),

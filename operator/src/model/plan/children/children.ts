@@ -29,7 +29,7 @@ import { currentGeneration } from "../recovery/volume-generation.ts";
 import { certManagerErrors, planCertificates } from "../secrets/certificates.ts";
 import { keyRotationErrors, planKeyRotation } from "../secrets/key-rotation.ts";
 import { planSecrets, secretErrors } from "../secrets/secrets.ts";
-import { planAccessRefresh, planPasswords, userErrors, usersToPublish } from "../secrets/users.ts";
+import { planAccessRefresh, planPasswords, userErrors } from "../secrets/users.ts";
 import type { Problem } from "../status/condition.ts";
 import { nameConflicts } from "./name-conflicts.ts";
 import { configMapErrors } from "./named-config-maps.ts";
@@ -79,8 +79,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const caCerts = caCertsToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
-  const users = usersToPublish(observed);
-  const inputs = { ...known, ...wants, replicas, users, restartedAt: restartedAtOf(observed) };
+  const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
   // Hold back the StatefulSet until the backup is restored to the first node's volume.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
