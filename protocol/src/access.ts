@@ -2,6 +2,7 @@
  * Authorization: verbs on key prefixes, granted by a token's `kv` claim or by the policies file.
  * Anything that isn't granted is denied.
  */
+import { rangeFields } from "./transaction.ts";
 import Type from "typebox";
 import { count, strict, text } from "./fields.ts";
 import { type DocumentOf, type JsonSchema, jsonObject } from "./schema.ts";
@@ -154,8 +155,13 @@ export const accessResponseSchema = jsonObject(
     expiresAt: Type.String({ format: "date-time", description: "When the token expires" }),
     namespace: Type.Optional(namespaceSchema),
     grants: Type.Array(grant, {
-      description: "The token's own grants and those of matching policies",
+      description: "The token's own grants, and those of matching policies and of roles",
     }),
+    ranges: Type.Optional(
+      Type.Array(jsonObject({ ...rangeFields, verbs: Type.Array(Type.Enum(verbs)) }), {
+        description: "What roles allow on keys and ranges that `grants` can't express",
+      }),
+    ),
     limits: Type.Optional(clientLimitsSchema),
   },
   { title: "AccessResponse" },

@@ -2,6 +2,7 @@
  * Tries each way in which one client could hurt another on every method of every API. The methods
  * come from the servers' own tables, so a new method fails here until it has a sample request.
  */
+import { directoryOf } from "../../testing/auth/users.ts";
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -44,7 +45,6 @@ const unfinished = { headers: { "content-length": "1000" } };
 function policiesOf(users: Readonly<Record<string, object>>, quotas: readonly object[] = []) {
   const match = (sub: string) => ({ iss: "kvcluster-users", sub });
   return JSON.stringify({
-    users: Object.keys(users).map((name) => ({ name, passwordHashes: [hash] })),
     policies: Object.entries(users).map(([name, policy]) => ({
       ...{ name, match: match(name), grants: everything },
       ...policy,
@@ -58,6 +58,11 @@ async function start(users: Readonly<Record<string, object>>, ...flags: readonly
   const directory = makeDirectory();
   const path = directory.write("policies", policiesOf(users));
   const node = await startApis(`--auth.policiesFile=${path}`, ...flags);
+  const setUsers = (names: object): void => {
+    const hashes = Object.fromEntries(Object.keys(names).map((name) => [name, [hash]]));
+    node.auth.authorizer.setUsers(directoryOf(hashes));
+  };
+  setUsers(users);
   node.auth.followQuotas((quotas) => node.setup.service.quotas.follow(quotas));
   return {
     ...node,
@@ -68,6 +73,7 @@ async function start(users: Readonly<Record<string, object>>, ...flags: readonly
     },
     setPolicies: async (...policies: Parameters<typeof policiesOf>): Promise<void> => {
       directory.write("policies", policiesOf(...policies));
+      setUsers(policies[0]);
       await node.auth.reload();
     },
     [Symbol.asyncDispose]: async () => {
@@ -133,7 +139,7 @@ test("clients without permissions can call only what docs/security.md lists for 
       "GET /v1/leases/{id}",
     ],
     ...["LeaseKeepAlive", "LeaseLeases", "LeaseTimeToLive", "MemberList"],
-    ...["ServerReflectionInfo", "Status", "Watch"],
+    ...["RoleGet", "ServerReflectionInfo", "Status", "UserGet", "Watch"],
   ]);
 });
 

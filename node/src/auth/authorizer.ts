@@ -5,10 +5,10 @@
 
 import type { ErrorCode, Verb } from "@kvcluster/protocol";
 import type { Authorizer, KeyRange, Permission } from "../service/index.ts";
-import { ApiError } from "../service/index.ts";
+import { ApiError, rangeToJson } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
-import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/grants.ts";
+import { allowsEverything, allowsKey, allowsRange, isPrefixGrant, toGrant } from "./policies/grants.ts";
 import { relativeRange } from "./policies/namespaces.ts";
 import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
 import { Users } from "./users/credentials.ts";
@@ -132,8 +132,7 @@ export function createTokenAuthorizer(options: {
         ...verifier.rules,
         users: directory === null ? undefined : new Users(directory),
       }),
-    prefixesOf: ({ grants }, verb) =>
-      grants.filter(({ verbs }) => verbs.has(verb)).map(({ start }) => start),
+    rangesOf: ({ grants }, verb) => grants.filter(({ verbs }) => verbs.has(verb)),
     authorizeVerb(identity, verb) {
       if (verb === "admin") this.authorize(identity, [{ verb, ranges: [] }]);
       else if (!this.hasVerb(identity, verb)) {
@@ -153,10 +152,11 @@ export function createTokenAuthorizer(options: {
       const notAfterMs =
         login === undefined ? identity.notAfterMs : verifier.renewals.notAfterMs(login);
       if (grants.length === 0) forbid(identity, "read", "grants nothing");
-      return {
-        notAfterMs,
-        grants: grants.map((one) => toGrant(relativeRange(one, identity.namespace))),
-      };
+      const relative = grants.map((one) => relativeRange(one, identity.namespace));
+      const ranges = relative
+        .filter((one) => !isPrefixGrant(one))
+        .map((one) => ({ ...rangeToJson(one), verbs: [...one.verbs] }));
+      return { notAfterMs, grants: relative.filter(isPrefixGrant).map(toGrant), ranges };
     },
   };
 }

@@ -175,6 +175,7 @@ export {
   prefixInterval,
   subtract,
   toBound,
+  overlapsAny,
   toInterval,
 } from "./shard/intervals.ts";
 export {

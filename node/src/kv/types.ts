@@ -540,8 +540,8 @@ export type PlainCommand =
   | {
       readonly type: "revokeLease";
       readonly lease: bigint;
-      /** If set, the revoke fails with CONDITION_FAILED if a leased key is outside these. */
-      readonly prefixes?: readonly Uint8Array[];
+      /** If set, the revoke fails with CONDITION_FAILED if a leased key is outside these (sorted). */
+      readonly intervals?: readonly Interval[];
     }
   /**
    * Ends a lease that the leader of `term` has found expired. It does nothing in an entry of

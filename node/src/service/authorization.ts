@@ -4,6 +4,7 @@
  */
 
 import type {
+  AccessResponse,
   AccessRules,
   Claims,
   ClientLimits,
@@ -63,6 +64,8 @@ export interface Access {
   /** When the caller's access expires, in milliseconds since 1970. */
   readonly notAfterMs: number;
   readonly grants: readonly Grant[];
+  /** What the caller may do on keys and ranges that no prefix describes. */
+  readonly ranges: NonNullable<AccessResponse["ranges"]>;
 }
 
 /** A client's certificate, issued by one of the CAs in `tls.identityCaFile`. */
@@ -105,15 +108,15 @@ export interface Authorizer<I extends Identity = Identity> {
   isCostlyToVerify(authorization: string | undefined): boolean;
   /** Reports whether a user exists, for the audit log. A response must never depend on this. */
   hasUser(name: string): boolean;
-  /** The prefixes on which an identity has `verb`, in any order. They may overlap. */
-  prefixesOf(identity: I, verb: Verb): readonly Uint8Array[];
+  /** The ranges on which an identity has `verb`, in any order. They may overlap. */
+  rangesOf(identity: I, verb: Verb): readonly KeyRange[];
   /**
    * Rejects a caller who has `verb` on no key at all, before the body of the request is read.
    * @throws ApiError FORBIDDEN
    */
   authorizeVerb(identity: I, verb: Verb): void;
   /**
-   * Checks that each range lies wholly inside one prefix that is granted for its verb. An empty
+   * Checks that each range lies wholly inside one range that is granted for its verb. An empty
    * list is allowed to every authenticated caller.
    * @throws ApiError FORBIDDEN, which names the verb and the range, but no key that exists
    */

@@ -215,7 +215,7 @@ export class Host implements LocalShard {
     const driver = this.#options.driver();
     const { usersVersion: version = 0 } = driver.position().state.settings;
     const sealed = driver.reader.users() ?? new Uint8Array(0);
-    const isKnown = known.length > 0 && Buffer.compare(usersTag(sealed), known) === 0;
+    const isKnown = known.length > 0 && usersTag(sealed).join() === known.join();
     return { version, sealed: isKnown ? null : sealed };
   }
 

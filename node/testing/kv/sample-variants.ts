@@ -180,7 +180,7 @@ const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "ar
   grantLease: { lease, ttlMs: 1, owner: "o", leasesMax: 2 },
   reject: { code: "CONFLICT" },
   idempotent: { mark, command: { type: "reject", code: "CONFLICT" } },
-  revokeLease: { lease, prefixes: [key] },
+  revokeLease: { lease, intervals: [interval] },
   expireLease: { lease, term: 1, grantedAt: 2 },
   checkpointLeases: { term: 1, clockMs: 2, idle: [{ lease, grantedAt: 3 }], renewed: [] },
   compact: { revision },

@@ -239,7 +239,7 @@ export class ReferenceState {
       command.type === "expireLease" &&
       (command.term !== entry.term || command.grantedAt !== this.leases.get(lease));
     const keys = isVoid ? [] : this.keysOf(lease);
-    if (command.type === "revokeLease" && !areWithin(keys, command.prefixes)) {
+    if (command.type === "revokeLease" && !areWithin(keys, command.intervals)) {
       return this.#failed("CONDITION_FAILED");
     }
     if (!isVoid) this.leases.delete(lease);
@@ -454,6 +454,6 @@ export function inRange(
   return [...keys].filter((key) => key >= start && (end === "" || key < end)).toSorted();
 }
 
-function areWithin(keys: readonly string[], prefixes?: readonly Uint8Array[]): boolean {
-  return keys.every((key) => prefixes?.some((one) => key.startsWith(keyText(one))) ?? true);
+function areWithin(keys: readonly string[], intervals?: readonly { start: string; end: string }[]): boolean {
+  return keys.every((key) => intervals?.some(({ start, end }) => start <= key && key < end) ?? true);
 }

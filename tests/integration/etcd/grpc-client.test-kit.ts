@@ -1,11 +1,29 @@
 /** A gRPC client that sends exactly the given messages, to etcd or to a node. */
+import * as auth from "@kvcluster/protocol/etcd-auth";
 import { type ClientHttp2Session, connect } from "node:http2";
 import * as etcd from "@kvcluster/protocol/etcd";
 import * as locks from "@kvcluster/protocol/etcd-locks";
 import { TestCall } from "../../../node/testing/api/grpc/etcd.ts";
 
+type Of<Codec> = Codec extends etcd.Message<infer T> ? T : never;
+
 /** The request and the response of each method. */
 export interface Methods {
+  AuthEnable: [Of<typeof auth.AuthEnableRequest>, Of<typeof auth.AuthEnableResponse>];
+  Authenticate: [etcd.AuthenticateRequest, etcd.AuthenticateResponse];
+  UserAdd: [Of<typeof auth.AuthUserAddRequest>, Of<typeof auth.AuthUserAddResponse>];
+  UserGet: [Of<typeof auth.AuthUserGetRequest>, Of<typeof auth.AuthUserGetResponse>];
+  UserList: [Of<typeof auth.AuthUserListRequest>, Of<typeof auth.AuthUserListResponse>];
+  UserDelete: [Of<typeof auth.AuthUserDeleteRequest>, Of<typeof auth.AuthUserDeleteResponse>];
+  UserChangePassword: [Of<typeof auth.AuthUserChangePasswordRequest>, Of<typeof auth.AuthUserChangePasswordResponse>];
+  UserGrantRole: [Of<typeof auth.AuthUserGrantRoleRequest>, Of<typeof auth.AuthUserGrantRoleResponse>];
+  UserRevokeRole: [Of<typeof auth.AuthUserRevokeRoleRequest>, Of<typeof auth.AuthUserRevokeRoleResponse>];
+  RoleAdd: [Of<typeof auth.AuthRoleAddRequest>, Of<typeof auth.AuthRoleAddResponse>];
+  RoleGet: [Of<typeof auth.AuthRoleGetRequest>, Of<typeof auth.AuthRoleGetResponse>];
+  RoleList: [Of<typeof auth.AuthRoleListRequest>, Of<typeof auth.AuthRoleListResponse>];
+  RoleDelete: [Of<typeof auth.AuthRoleDeleteRequest>, Of<typeof auth.AuthRoleDeleteResponse>];
+  RoleGrantPermission: [Of<typeof auth.AuthRoleGrantPermissionRequest>, Of<typeof auth.AuthRoleGrantPermissionResponse>];
+  RoleRevokePermission: [Of<typeof auth.AuthRoleRevokePermissionRequest>, Of<typeof auth.AuthRoleRevokePermissionResponse>];
   Range: [etcd.RangeRequest, etcd.RangeResponse];
   Put: [etcd.PutRequest, etcd.PutResponse];
   DeleteRange: [etcd.DeleteRangeRequest, etcd.DeleteRangeResponse];
@@ -30,10 +48,26 @@ export interface Methods {
 }
 
 const [KV, LEASE, ELECTION] = ["etcdserverpb.KV", "etcdserverpb.Lease", "v3electionpb.Election"];
+const AUTH = "etcdserverpb.Auth";
 
 const methods: {
   readonly [M in keyof Methods]: [string, etcd.Message<Methods[M][0]>, etcd.Message<Methods[M][1]>];
 } = {
+  AuthEnable: [AUTH, auth.AuthEnableRequest, auth.AuthEnableResponse],
+  Authenticate: [AUTH, etcd.AuthenticateRequest, etcd.AuthenticateResponse],
+  UserAdd: [AUTH, auth.AuthUserAddRequest, auth.AuthUserAddResponse],
+  UserGet: [AUTH, auth.AuthUserGetRequest, auth.AuthUserGetResponse],
+  UserList: [AUTH, auth.AuthUserListRequest, auth.AuthUserListResponse],
+  UserDelete: [AUTH, auth.AuthUserDeleteRequest, auth.AuthUserDeleteResponse],
+  UserChangePassword: [AUTH, auth.AuthUserChangePasswordRequest, auth.AuthUserChangePasswordResponse],
+  UserGrantRole: [AUTH, auth.AuthUserGrantRoleRequest, auth.AuthUserGrantRoleResponse],
+  UserRevokeRole: [AUTH, auth.AuthUserRevokeRoleRequest, auth.AuthUserRevokeRoleResponse],
+  RoleAdd: [AUTH, auth.AuthRoleAddRequest, auth.AuthRoleAddResponse],
+  RoleGet: [AUTH, auth.AuthRoleGetRequest, auth.AuthRoleGetResponse],
+  RoleList: [AUTH, auth.AuthRoleListRequest, auth.AuthRoleListResponse],
+  RoleDelete: [AUTH, auth.AuthRoleDeleteRequest, auth.AuthRoleDeleteResponse],
+  RoleGrantPermission: [AUTH, auth.AuthRoleGrantPermissionRequest, auth.AuthRoleGrantPermissionResponse],
+  RoleRevokePermission: [AUTH, auth.AuthRoleRevokePermissionRequest, auth.AuthRoleRevokePermissionResponse],
   Range: [KV, etcd.RangeRequest, etcd.RangeResponse],
   Put: [KV, etcd.PutRequest, etcd.PutResponse],
   DeleteRange: [KV, etcd.DeleteRangeRequest, etcd.DeleteRangeResponse],

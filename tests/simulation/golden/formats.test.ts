@@ -112,7 +112,7 @@ const commands: readonly Command[] = [
   { ...put("c", 1), lease: 2n ** 64n - 1n },
   { type: "batch", operations: [{ ...put("c", 2), lease: "kept" }] },
   { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "", leasesMax: 2 },
-  { type: "revokeLease", lease: 1n, prefixes: [Uint8Array.of(97, 47)] },
+  { type: "revokeLease", lease: 1n, intervals: [{ start: "a/", end: "a0" }] },
   { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "o", leasesMax: 2 },
   { type: "expireLease", lease: 1n, term: 2 ** 40, grantedAt: 18 },
   { type: "expireLease", lease: 1n, term: 1, grantedAt: 2 ** 40 },

@@ -1,4 +1,5 @@
 /** Tests who may call which method. Both tests use the server's own list, so none is missed. */
+import { userMethods } from "../etcd/users.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Grant } from "@kvcluster/protocol";
@@ -67,6 +68,7 @@ const denied: Readonly<Record<string, object>> = {
   Progress: {},
   HashKV: {},
   MoveLeader: { targetID: 1n },
+  ...Object.fromEntries(Object.keys(userMethods).map((path) => [path.replace(/.*\//, ""), {}])),
 };
 
 /** Requests that succeed, and must reveal no key or value. */

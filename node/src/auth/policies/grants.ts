@@ -3,6 +3,7 @@
  * are of bytes, never of strings, because a key is any bytes and a prefix may end inside a
  * character. What no grant covers is rejected.
  */
+import { isUtf8 } from "node:buffer";
 import { type Grant, prefixEnd, type Verb } from "@kvcluster/protocol";
 
 /** A compiled grant, which allows verbs on the keys in [start, end). */
@@ -32,7 +33,12 @@ export function compileGrant(grant: Grant): KeyGrant {
   return { start, end: prefixEnd(start), verbs: new Set(grant.verbs) };
 }
 
-/** Converts a compiled grant back to the form used in policy files. */
+/** Whether a policy could express a grant. A role can also allow other ranges. */
+export function isPrefixGrant({ start, end }: KeyGrant): boolean {
+  return isUtf8(start) && Buffer.compare(prefixEnd(start), end) === 0;
+}
+
+/** Converts the compiled grant of a prefix back to the form used in policy files. */
 export function toGrant({ start, verbs }: KeyGrant): Grant {
   return {
     // TextDecoder would drop a leading byte order mark, which is a part of the prefix.

@@ -1,3 +1,4 @@
+import { directoryOf } from "../../../testing/auth/users.ts";
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -18,10 +19,9 @@ const LIFETIME_MS = 900_000;
 const EXPIRED = { code: "TOKEN_EXPIRED" };
 const INVALID = { code: "TOKEN_INVALID" };
 
-function policiesWith(passwordHashes: readonly string[], prefix = "app/"): string {
+function policiesWith(prefix = "app/"): string {
   const grants = [{ prefix, verbs: ["read"] }];
   return JSON.stringify({
-    users: [{ name: "app", passwordHashes }],
     policies: [{ name: "app", match: { iss: "kvcluster-users", sub: "app" }, grants }],
   });
 }
@@ -37,7 +37,7 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
   const logged: string[] = [];
   const write = (fields: object): void => void logged.push(JSON.stringify(fields));
   const auth = await openAuth({
-    config: makeAuthConfig([key], directory.write("policies", policiesWith([first.hash]))),
+    config: makeAuthConfig([key], directory.write("policies", policiesWith())),
     peers: { secretFile: directory.write("peers", peerSecrets), ownName: "node-1" },
     log: { info: write, warn: write, error: write },
     nowMs: () => clock.nowMs,
@@ -47,6 +47,7 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
     directory[Symbol.dispose]();
   });
   const { authorizer } = auth;
+  authorizer.setUsers(directoryOf({ app: [first.hash] }));
   return {
     auth,
     authorizer,
@@ -56,8 +57,9 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
     logIn: async (password: string, name = "app") =>
       (await authorizer.logIn({ name, password }, "192.0.2.1")).token,
     verify: (token: string) => authorizer.authenticate(`Bearer ${token}`),
-    load: async (policies: string) => {
-      directory.write("policies", policies);
+    load: async (hashes: readonly string[], prefix?: string) => {
+      authorizer.setUsers(directoryOf({ app: hashes }));
+      directory.write("policies", policiesWith(prefix));
       await auth.reload();
     },
   };
@@ -74,10 +76,10 @@ test("a login token is valid on every node that shares the peer secret, even whi
 test("removing one of a user's two passwords invalidates only the tokens and streams that came from that password", async (t) => {
   const { authorizer, logIn, verify, load } = await openNode(t);
   const old = await logIn(first.password);
-  await load(policiesWith([second.hash, first.hash]));
+  await load([second.hash, first.hash]);
   const stream = authorizer.resume(verify(old));
   const fresh = await logIn(second.password);
-  await load(policiesWith([second.hash]));
+  await load([second.hash]);
   await assert.rejects(logIn(first.password), { code: "LOGIN_FAILED" });
   assert.throws(() => verify(old), INVALID);
   assert.throws(() => authorizer.resume(stream), INVALID);
@@ -93,7 +95,7 @@ test("a stream stays open after its token expires, and the log names the subject
     assert.throws(() => verify(token), { code: "TOKEN_EXPIRED" });
     assert.match(logged.pop() ?? "", /tokenExpired.*"subject":"app"/, path);
   }
-  await load(policiesWith([first.hash], "other/"));
+  await load([first.hash], "other/");
   assert.equal(authorizer.accessOf(authorizer.resume(stream)).grants[0]?.prefix, "other/");
 });
 
@@ -106,7 +108,7 @@ test("a request or a stream message renews its login token on every node", async
     node.clock.nowMs += LIFETIME_MS;
     node.verify(called);
     node.authorizer.resume(stream);
-    await node.load(policiesWith([first.hash], `${round}/`));
+    await node.load([first.hash], `${round}/`);
   }
   other.clock.nowMs = node.clock.nowMs;
   assert.throws(() => other.verify(called), EXPIRED);
@@ -142,7 +144,7 @@ test("extended login token lifetimes survive a restart, and a corrupt or unwrita
 
 test("all logins with a wrong password share one rate limit, and each correct password has a separate rate limit", async (t) => {
   const { load, logIn } = await openNode(t);
-  await load(policiesWith([second.hash, first.hash]));
+  await load([second.hash, first.hash]);
   const { mock } = t.mock.method(Pace.prototype, "nextDelayMs");
   for (const password of ["wrong", "false", first.password, first.password, second.password]) {
     await Promise.allSettled([logIn(password)]);
@@ -167,4 +169,15 @@ test("an unknown user name fails like a wrong password, and neither is logged", 
   await assert.rejects(logIn("hunter2"), failed);
   await assert.rejects(logIn(first.password, "hunter2"), failed);
   assert.doesNotMatch(logged.join(), /hunter2/);
+});
+
+test("a node that doesn't know the users yet makes their clients try another node", async (t) => {
+  const { authorizer, clock, logIn, verify } = await openNode(t);
+  const token = await logIn(first.password);
+  authorizer.setUsers(null);
+  const starting = { code: "STARTING" };
+  const certificate = { commonName: "app", notBeforeMs: 0, notAfterMs: clock.nowMs + LIFETIME_MS };
+  assert.throws(() => verify(token), starting);
+  assert.throws(() => authorizer.authenticateCertificate(certificate), starting);
+  await assert.rejects(logIn(first.password), starting);
 });

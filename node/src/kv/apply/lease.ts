@@ -4,7 +4,7 @@
  * more keys than one command can delete.
  */
 import { isSharded, owns } from "../shard/fence.ts";
-import { hasKey, keyInterval, toBound } from "../shard/intervals.ts";
+import { findInterval, hasKey, keyInterval, toBound } from "../shard/intervals.ts";
 import { KEY_ORDER_SUB, SUBS_PER_SHARD } from "../shard/ledger.ts";
 import type {
   Command,
@@ -131,11 +131,11 @@ export function applyGrant(
 
 function hasKeyOutside(
   view: StateView,
-  { lease, prefixes }: Extract<Command, { readonly type: "revokeLease" }>,
+  { lease, intervals }: Extract<Command, { readonly type: "revokeLease" }>,
 ): boolean {
-  if (prefixes === undefined) return false;
+  if (intervals === undefined) return false;
   for (const { key } of view.leased(lease)) {
-    if (!prefixes.some((prefix) => prefix.every((byte, at) => key[at] === byte))) return true;
+    if (findInterval(intervals, toBound(key)) === undefined) return true;
   }
   return false;
 }

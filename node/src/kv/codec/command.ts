@@ -12,6 +12,7 @@
  * NewerVersionError means that the command is intact but needs a newer version.
  */
 
+import { intervalFormat } from "./shard.ts";
 import {
   ByteReader,
   ByteWriter,
@@ -80,7 +81,7 @@ const shard = { step: shardStepFormat };
 export const commandFormat: Format<Command> = union<Command>({
   ...retryable,
   idempotent,
-  revokeLease: { lease: big64, prefixes: or(list(bytes), undefined) },
+  revokeLease: { lease: big64, intervals: or(list(intervalFormat), undefined) },
   expireLease: { lease: big64, term: u64, grantedAt: u64 },
   checkpointLeases: { term: u64, clockMs: u64, idle: leases, renewed: leases },
   compact,
@@ -232,7 +233,7 @@ export function commandBytes(command: Command): number {
     case "grantLease":
       return FIELDS_BYTES + command.owner.length;
     case "revokeLease":
-      return (command.prefixes ?? []).reduce((sum, { length }) => sum + 4 + length, FIELDS_BYTES);
+      return (command.intervals ?? []).reduce((sum, { start, end }) => sum + 8 + start.length + end.length, FIELDS_BYTES);
     case "idempotent":
       return FIELDS_BYTES + (command.mark.key?.length ?? 0) + commandBytes(command.command);
     case "stamped":

@@ -18,7 +18,7 @@ import { type Clients, clientKey } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import { CHOSEN_LEASES_END, namespaceOf } from "../namespace/namespace.ts";
 import { decodeOwner, encodeOwner, isCreatedIn } from "./owner.ts";
-import { PrefixSet } from "./prefix-set.ts";
+import { KeySet } from "./key-set.ts";
 import {
   findDenial,
   type LeasedKeys,
@@ -197,7 +197,7 @@ export class Leases {
       .join(" at ");
     const client = caller.identity === null ? "" : clientKey(caller.identity);
     const namespace = namespaceOf(caller.identity)?.id;
-    const writable = this.#prefixes(caller, "write");
+    const writable = this.#granted(caller, "write");
     const owner = encodeOwner({ writable, name, namespace }, client);
     const owned: Lease = { ttlMs, owner };
     const { leasesMax } = this.#limits;
@@ -311,10 +311,10 @@ export class Leases {
     const keys: Uint8Array[] = [];
     let heldBytes = 0;
     try {
-      for (const prefix of this.#prefixes(caller, "read").prefixes) {
-        const wanted = PrefixSet.of([prefix]);
-        const source = this.#keysOf(replica, (host) => !wanted.overlaps(PrefixSet.of([host])));
-        for (let from = prefix; ; ) {
+      for (const interval of this.#granted(caller, "read").intervals) {
+        const wanted = new KeySet([interval]);
+        const source = this.#keysOf(replica, (host) => !wanted.overlaps(KeySet.of([host])));
+        for (let from = fromBound(interval.start); ; ) {
           const read = await source.leasedKeys(id, from, KEYS_PER_PAGE);
           const page = read.filter((key) => wanted.has(key));
           const bytes = page.reduce((sum, key) => sum + key.length + KEY_OVERHEAD_BYTES, 0);
@@ -385,7 +385,7 @@ export class Leases {
     const endsAtMs = performance.now() + caller.deadlineMs;
     const replica = this.#gate.authorizeNoKeys(caller);
     await replica.readBarrier(caller.deadlineMs);
-    const readable = this.#prefixes(caller, "read");
+    const readable = this.#granted(caller, "read");
     if (readable.hasAllKeys || this.#gate.allows(caller, { verb: "admin", ranges: [] })) {
       return await replica.listLeases(from, max);
     }
@@ -408,12 +408,12 @@ export class Leases {
   }
 
   /** Whether all keys of a lease are readable. If a shard is down, a lease keeps its keys there. */
-  async #isListed(replica: ReplicaPort, lease: LeaseRow, readable: PrefixSet): Promise<boolean> {
-    const source = this.#keysOf(replica, (host) => readable.has(host));
+  async #isListed(replica: ReplicaPort, lease: LeaseRow, readable: KeySet): Promise<boolean> {
+    const source = this.#keysOf(replica, (host) => readable.hasPrefix(host));
     try {
       return (await locateKeys(source, lease.id, readable)) !== "outside";
     } catch (error) {
-      const hosts = (lease.hosts ?? []).map(({ prefix }) => PrefixSet.of([fromBound(prefix)]));
+      const hosts = (lease.hosts ?? []).map(({ prefix }) => KeySet.of([fromBound(prefix)]));
       const isForeign = hosts.some((host) => !readable.overlaps(host));
       if (isForeign && codeOf(error) === "SHARD_UNAVAILABLE") return false;
       throw error;
@@ -435,7 +435,7 @@ export class Leases {
     const replica = this.#gate.authorizeLeases(caller);
     // Pass a read barrier, so that the permission check sees the current leases and their keys.
     await replica.readBarrier(caller.deadlineMs);
-    const writable = this.#prefixes(caller, "write");
+    const writable = this.#granted(caller, "write");
     const byLease = Map.groupBy(uses, ({ lease }) => lease);
     const leases = await replica.getLeases([...byLease.keys()]);
     let patience: Promise<false> | undefined;
@@ -446,7 +446,7 @@ export class Leases {
         return;
       }
       const attached = own.flatMap(({ key }) => (key === undefined ? [] : [key]));
-      const keys = this.#keysOf(replica, (host) => writable.has(host));
+      const keys = this.#keysOf(replica, (host) => writable.hasPrefix(host));
       const check = findDenial(keys, lease, { writable, attached });
       if (late !== undefined && !writable.hasAllKeys && lease.hosts?.length) {
         patience ??= sleep(CHECK_MS, false, { ref: false });
@@ -478,12 +478,12 @@ export class Leases {
 
   /** Builds a lease revocation that rechecks access on apply, as the lease may gain keys. */
   #revocation(caller: Caller, lease: bigint): Command {
-    const { hasAllKeys, prefixes } = this.#prefixes(caller, "write");
-    return { type: "revokeLease", lease, ...(hasAllKeys ? {} : { prefixes }) };
+    const { hasAllKeys, intervals } = this.#granted(caller, "write");
+    return { type: "revokeLease", lease, ...(hasAllKeys ? {} : { intervals }) };
   }
 
-  #prefixes(caller: Caller, verb: "read" | "write"): PrefixSet {
-    return PrefixSet.of(this.#gate.prefixesOf(caller, verb));
+  #granted(caller: Caller, verb: "read" | "write"): KeySet {
+    return KeySet.ofRanges(this.#gate.rangesOf(caller, verb));
   }
 
   async #query(replica: ReplicaPort, query: LeaseQuery, caller: Caller): Promise<number> {

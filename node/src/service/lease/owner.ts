@@ -1,7 +1,7 @@
 /** Encodes and decodes `Lease.owner`: the creator's name, namespace and writable prefixes. */
 import { hash } from "node:crypto";
 import { creatorOf, withCreator } from "../../kv/index.ts";
-import { PrefixSet } from "./prefix-set.ts";
+import { KeySet } from "./key-set.ts";
 
 /** Separates the prefixes from the name in a lease's owner string. No Latin-1 prefix has it. */
 const SEPARATOR = "\u241e";
@@ -11,7 +11,7 @@ const NAME_CHARS_MAX = 200;
 
 export interface Owner {
   /** The key prefixes that the lease's creator could write. */
-  readonly writable: PrefixSet;
+  readonly writable: KeySet;
   /** The creator's subject and address, for display. Empty for an imported lease. */
   readonly name: string;
   /** The `Namespace.id` of the lease's creator. */
@@ -29,7 +29,7 @@ export function encodeOwner({ writable, name, namespace }: Owner, client: string
 export function decodeOwner(text: string): Omit<Owner, "namespace"> {
   const [access = "", ...name] = creatorOf(text).description.split(SEPARATOR);
   const prefixes = access.slice(access.lastIndexOf(NAMESPACE_MARK) + 1);
-  return { writable: PrefixSet.decode(prefixes), name: name.join(SEPARATOR) };
+  return { writable: KeySet.decode(prefixes), name: name.join(SEPARATOR) };
 }
 
 /** Whether a client of the namespace with this ID created the lease with this owner. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Verb } from "@kvcluster/protocol";
 import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
-import { ENCODED_CHARS_MAX, PrefixSet } from "./prefix-set.ts";
+import { ENCODED_CHARS_MAX, KeySet } from "./key-set.ts";
 
 const FORBIDDEN = { code: "FORBIDDEN" };
 const lease = 7n;
@@ -120,8 +120,8 @@ test("any authenticated client can look up a lease, but sees only the attached k
 
 test("a long list of key prefixes is shortened to a size limit when encoded, and still covers all original keys", () => {
   const long = Array.from({ length: 256 }, (_, at) => `é/${at}/${"x".repeat(2000)}`);
-  const set = PrefixSet.of([...long, "a\0"].map((prefix) => Buffer.from(prefix)));
+  const set = KeySet.of([...long, "a\0"].map((prefix) => Buffer.from(prefix)));
   assert.ok(set.encode().length <= ENCODED_CHARS_MAX);
-  assert.ok(PrefixSet.decode(set.encode()).covers(set));
-  assert.ok(!PrefixSet.decode(set.encode()).hasAllKeys);
+  assert.ok(KeySet.decode(set.encode()).covers(set));
+  assert.ok(!KeySet.decode(set.encode()).hasAllKeys);
 });

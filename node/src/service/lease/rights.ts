@@ -3,12 +3,12 @@
  * need `write` on all of its keys.
  *
  * That rule alone leaves a lease without keys open to every client, which could revoke it, or
- * attach a key that keeps its creator from renewing it. So a lease also stores the prefixes that
+ * attach a key that keeps its creator from renewing it. So a lease also stores the keys that
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
 import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { decodeOwner } from "./owner.ts";
-import type { PrefixSet } from "./prefix-set.ts";
+import type { KeySet } from "./key-set.ts";
 
 /** A lease that a request uses, and the key that the request attaches to it, if any. */
 export interface LeaseUse {
@@ -28,7 +28,7 @@ const KEYS_PER_SEEK = 2;
 export async function locateKeys(
   replica: LeasedKeys,
   id: bigint,
-  prefixes: PrefixSet,
+  prefixes: KeySet,
 ): Promise<"none" | "inside" | "outside"> {
   let from: Uint8Array = new Uint8Array(0);
   for (;;) {
@@ -51,7 +51,7 @@ export async function findDenial(
   replica: LeasedKeys,
   lease: LeaseRow,
   use: {
-    readonly writable: PrefixSet;
+    readonly writable: KeySet;
     readonly attached: readonly Uint8Array[];
   },
 ): Promise<string | null> {

@@ -160,7 +160,7 @@ export class UserSync {
       const plain = lazyValue(this.#options.sealer, USERS_SEALING_NAME, sealed)();
       return { version, tag: usersTag(sealed), directory: decodeDirectory(plain) };
     } catch (error) {
-      if (!this.#isUnreadable) this.#options.log.warn({ err: error }, "can't read the users");
+      if (!this.#isUnreadable) this.#options.log.info({ err: error }, "can't read the users");
       this.#isUnreadable = true;
       // Don't keep the old users, as the change may have removed one.
       this.#adopt(null);

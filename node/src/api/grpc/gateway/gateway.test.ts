@@ -187,10 +187,11 @@ test("lease renewals alone keep a login valid, since Patroni sends nothing else"
   const { password, hash } = await generatePassword();
   const grants = [{ prefix: "a", verbs: ["read", "write"] }];
   const file = JSON.stringify({
-    users: [{ name: "app", passwordHashes: [hash] }],
     policies: [{ name: "all", match: { iss: "kvcluster-users" }, grants }],
   });
   await using server = await listen([`--auth.policiesFile=${directory.write("policies", file)}`]);
+  using admin = new GatewayClient(server.address, { authorization: server.bearer() });
+  await admin.call("auth/user/add", { name: "app", hashedPassword: btoa(hash) });
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
   using other = server.connect();
   const { token } = await other.call("auth/authenticate", { name: "app", password });

@@ -15,13 +15,13 @@ test("a login ignores any token sent with it, and counts against the user's requ
   const { password, hash } = await generatePassword();
   const limits = { requestsPerSecond: 1 };
   const file = JSON.stringify({
-    users: [{ name: "app", passwordHashes: [hash] }],
     policies: [{ name: "all", match: { iss: "kvcluster-users" }, grants: [], limits }],
   });
   await using api = await makeApi(
     `--auth.policiesFile=${directory.write("policies", file)}`,
     "--auth.tokenLifetimeMaxMs=60000",
   );
+  await api.send({ method: "PUT", url: "/v1/users/app", payload: { passwords: [hash], roles: [] } });
   const request = { ...login, payload: { name: "app", password } };
   const [first, second] = await Promise.all([api.send(request), api.send(request)]);
   assert.equal(first.json().ttlMs, 60_000);
