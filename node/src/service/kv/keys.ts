@@ -375,11 +375,6 @@ export class Keys {
   }
 }
 
-function pageIn(namespace: Namespace, page: RangePage): RangePage {
-  const rows = page.rows.map((row) => namespace.fromRow(row));
-  return { ...page, rows, groups: page.groups.map((group) => namespace.fromKey(group)) };
-}
-
 /** Converts a key or a range to JSON. It uses `prefix` if the range is that of a prefix. */
 export function rangeToJson({ start, end }: KeyRange): JsonRange {
   const first = keyToJson(start);
@@ -387,4 +382,9 @@ export function rangeToJson({ start, end }: KeyRange): JsonRange {
   if (Buffer.compare(end, prefixEnd(start)) === 0) return { ...first, prefix: true };
   const { key, keyBase64 = "" } = keyToJson(end);
   return key === undefined ? { ...first, endBase64: keyBase64 } : { ...first, end: key };
+}
+
+function pageIn(namespace: Namespace, page: RangePage): RangePage {
+  const rows = page.rows.map((row) => namespace.fromRow(row));
+  return { ...page, rows, groups: page.groups.map((group) => namespace.fromKey(group)) };
 }
