@@ -14,6 +14,7 @@ import { until } from "../../testing/api/http/api.ts";
 import {
   type Endpoint,
   endpoints,
+  type OpenCall,
   type Sample,
   startApis,
   type TestNode,
@@ -84,7 +85,7 @@ class Client {
     if (streams !== "nothing" && isOpenEnded && /watch|observe/i.test(endpoint.name)) {
       void call.read();
       await until(() => call.received !== "" && this.node.setup.service.watches.count > 0);
-      await this.#change(() => call.received);
+      await this.#change(call, /watch/i.test(endpoint.name));
     } else await call.end().read();
     const outcome = `${await call.head} ${call.received}`;
     call.close();
@@ -92,11 +93,15 @@ class Client {
     return outcome;
   }
 
-  async #change(received: () => string): Promise<void> {
+  /** Waits for each change to arrive, so that no two of them share a message. */
+  async #change(call: OpenCall, seesDeletes: boolean): Promise<void> {
     for (const value of ["one...", "two..."]) {
       await this.send("PUT /v1/kv/e/7?lease=7", value);
-      await until(() => [value, base64(value)].some((text) => received().includes(text)));
-      if (value === "one...") await this.send("DELETE /v1/kv/c");
+      await until(() => [value, base64(value)].some((text) => call.received.includes(text)));
+      if (value === "two...") return;
+      const { length } = call.received;
+      await this.send("DELETE /v1/kv/c");
+      await until(() => !seesDeletes || call.received.length > length);
     }
   }
 }
@@ -185,7 +190,8 @@ const DIFFERENT = ["Compact", "POST /v1/compact", "Status", "GET /v1/access"];
 
 /** Removes what differs between any two responses. */
 function comparable(outcome: string): string {
-  return outcome.replaceAll(/"(remainingMs|requestId|instance)":[^,}]+/g, "");
+  const withoutProgress = outcome.replaceAll(/id: \d+\nevent: progress\n.*\n\n/g, "");
+  return withoutProgress.replaceAll(/"(remainingMs|requestId|instance)":[^,}]+/g, "");
 }
 
 /** Surrounds the tenant with other clients' keys and leases. Returns a function that reads them. */
