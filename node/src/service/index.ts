@@ -74,6 +74,7 @@ export {
   getRole,
   getUser,
   isSameRange,
+  PERMISSIONS_PER_ROLE_MAX,
   permissionsOf,
   type StoredPermission,
   type StoredRole,

@@ -8,6 +8,7 @@ scenario(
   "after two key rotations, a store can be restored from only the bucket and a recovery key",
   async (archive) => {
     const site = await archive.start();
+    const user = await site.client.admin.putUser("secret-user", { roles: ["root"] });
     for (const key of ["key-2", "key-3", null]) {
       for (const bytes of [0, 900, 970, 1000, 70_000, 1_000_000])
         await site.client.put(`secret-name/${key}/${bytes}`, "".padEnd(bytes, "secret-value"));
@@ -28,6 +29,7 @@ scenario(
     }
     await archive.restore(site);
     assert.deepEqual(await contentsOf(site.client), expected);
+    assert.deepEqual(await site.client.admin.users(), [user]);
     await site.save("last");
     archive.keyFlags = ["--key-ring", site.node.keyRing];
     assert.deepEqual(await archive.dump(), expected);

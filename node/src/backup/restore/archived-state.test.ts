@@ -10,7 +10,7 @@ import { finishSegment, partFormat, writeEntry } from "../../archive/objects.ts"
 import { ArchiveError } from "../../archive/ports.ts";
 import { ByteWriter, encode } from "../../codec/index.ts";
 import { type Command, decodeRecord, toRevision, valueBytes } from "../../kv/index.ts";
-import { type Engine, NO_ORIGIN, recordPages, StateMachine } from "../../mvcc/index.ts";
+import { type Engine, EngineReader, NO_ORIGIN, recordPages, StateMachine } from "../../mvcc/index.ts";
 import { ArchivedState, type ArchivedStateOptions } from "./archived-state.ts";
 
 const LATEST = { type: "latest" } as const;
@@ -46,9 +46,13 @@ class Primary extends SampleArchive {
   }
 }
 
+function setUsers(version: number): Command {
+  return { type: "setUsers", version, sealed: bytes(`users ${version}`), isResealed: false };
+}
+
 function startPrimary({ directory = "a", writer = "a" } = {}): Primary {
   const primary = Object.assign(new Primary(directory), { writer });
-  primary.write([put("small", "1"), put("large", LARGE), put("gone", "2")]);
+  primary.write([put("small", "1"), put("large", LARGE), put("gone", "2"), setUsers(0)]);
   return primary.backUp();
 }
 
@@ -95,7 +99,8 @@ class Standby {
 }
 
 async function contentsOf(engine: Engine, prefix = ""): Promise<readonly string[]> {
-  const lines: string[] = [];
+  const users = Buffer.from(new EngineReader(engine).users() ?? assert.fail());
+  const lines = [`${prefix}${users}`];
   for await (const page of recordPages(engine, { start: bytes(""), end: bytes("") })) {
     for (const { key, record, engineKey, isDetached } of page) {
       const stored = decodeRecord(engine.getMany([engineKey])[0] ?? assert.fail());
@@ -235,7 +240,7 @@ test("re-encrypting values during a restore doesn't change the hash of the resto
   const primary = startPrimary();
   // Re-encryption grows the "edge" value past the inline size limit, but it must stay inline.
   primary.write([put("edge", "x".repeat(1024)), put("large", `${LARGE}2`), put("new", LARGE)]);
-  primary.write([put("small", "2"), remove("gone")]);
+  primary.write([put("small", "2"), remove("gone"), setUsers(1)]);
   const state = await restore(primary);
   assert.ok(state.built.isResealed);
   await assertEqual(state, primary, "new:");

@@ -184,3 +184,35 @@ test("re-encryption batches that finish quickly run without pauses, but wait if 
   proposals += 2000;
   assert.equal(await tick(), 2012, "the entries of others count, too");
 });
+
+test("re-encryption passes no key until the users have the current encryption key", async () => {
+  const [old, current] = [Uint8Array.of(1), Uint8Array.of(2)];
+  let users: Uint8Array = old;
+  const setup = {
+    options: LIMITS,
+    takesValues: () => true,
+    keys: { ...noKeys, olderKeys: ["k1"], reseal: () => (users === old ? current : null) },
+    runtime: { monotonicMs: () => 0, wallMs: () => 0, defer: () => undefined },
+    storage: {
+      excess: () => ({ removedRevision: 0 }),
+      reader: { users: () => users, scan: async () => ({ type: "page", rows: [], more: false }) },
+    },
+  } as unknown as ReplicaSetup;
+  const sealingKey = { id: "k2", fingerprint: "f" };
+  const reencryption = { ...DONE, next: new Uint8Array(0) };
+  const settings = { featureVersion: 1, sealingKey, reencryption, usersVersion: 1 };
+  const state = { ...summaryAt(9), settings };
+  const proposed: string[] = [];
+  const retirement = new KeyRetirement(setup, {
+    status: () => ({ raft: statusWith({ role: "leader" }), state, ready: true }),
+    // The first attempt loses to a concurrent change.
+    propose: async (command) => {
+      if (proposed.push(command.type) > 1 && command.type === "setUsers") users = command.sealed;
+    },
+  });
+  for (let step = 0; step < 3; step += 1) {
+    retirement.tick();
+    await new Promise(setImmediate);
+  }
+  assert.deepEqual(proposed, ["setUsers", "setUsers", "reencrypt"]);
+});

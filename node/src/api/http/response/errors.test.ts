@@ -121,6 +121,14 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
   KEY_NOT_FOUND: { request: get },
   CONDITION_FAILED: { request: { ...put, headers: { "if-match": "*" } } },
   DUPLICATE_KEY: { request: batchOf([deleteA, deleteA]) },
+  USER_NOT_FOUND: { request: { url: "/v1/users/a" } },
+  ROLE_NOT_FOUND: { request: { method: "PUT", url: "/v1/users/a", payload: { roles: ["a"] } } },
+  USER_EXISTS: {
+    prepare: async (api) => {
+      await api.send({ method: "PUT", url: "/v1/users/a", payload: { roles: [] } });
+    },
+    request: { method: "PUT", url: "/v1/users/a?create=true", payload: { roles: [] } },
+  },
   IDEMPOTENCY_KEY_REUSED: {
     prepare: async (api) => {
       await api.send({ ...put, headers: { "idempotency-key": "k" } });
@@ -266,6 +274,10 @@ const elsewhere: readonly ErrorCode[] = [
   "LIMIT_REACHED",
   "TOKEN_EXPIRED",
   "TOKEN_NOT_YET_VALID",
+  "ROLE_EXISTS",
+  "ROLE_NOT_GRANTED",
+  "PERMISSION_NOT_GRANTED",
+  "TOO_MANY_USERS",
 ];
 
 test("every error code has a test request that provokes it", () => {

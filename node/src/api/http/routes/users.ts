@@ -20,6 +20,7 @@ import {
   findUser,
   getRole,
   getUser,
+  PERMISSIONS_PER_ROLE_MAX,
   permissionsOf,
   rangeToJson,
   type StoredRole,
@@ -35,6 +36,8 @@ import { toRange } from "./transactions.ts";
 
 /** Maximum size of a user or a role in a request. */
 const BODY_BYTES_MAX = 256 * 1024;
+/** The JSON elements of a role: a few of its own, and at most eight for each permission. */
+const ROLE_PARTS_MAX = 8 * (1 + PERMISSIONS_PER_ROLE_MAX);
 
 const params = { name: Type.String({ description: "Percent-encoded" }) };
 const deleted: Response = { type: "plain", status: 204, headers: [], body: "" };
@@ -196,6 +199,8 @@ export const userRoutes: readonly Route[] = [
     access: "admin",
     mutates: true,
     jsonBytesMax: BODY_BYTES_MAX,
+    partsLimit: () => ({
+ partsMax: ROLE_PARTS_MAX, tooMany: () => new ApiError("TOO_MANY_USERS", "the role has too many permissions") }),
     schema: {
       summary: "Create or replace a role",
       params,
