@@ -63,7 +63,8 @@ components:
         `KEY_TOO_LARGE` 413, `VALUE_TOO_LARGE` 413, `BATCH_TOO_LARGE` 413, `UNSUPPORTED_MEDIA_TYPE`
         415, `UNSUPPORTED_ENCODING` 415, `EXPECTATION_FAILED` 417, `HEADERS_TOO_LARGE` 431,
         `UNAUTHENTICATED` 401, `TOKEN_INVALID` 401, `TOKEN_EXPIRED` 401, `TOKEN_NOT_YET_VALID` 401,
-        `LOGIN_FAILED` 401, `FORBIDDEN` 403, `LIMIT_REACHED` 429, `KEY_NOT_FOUND` 404,
+        `LOGIN_FAILED` 401, `FORBIDDEN` 403, `LIMIT_REACHED` 429, `USER_NOT_FOUND` 404,
+        `USER_EXISTS` 409, `ROLE_NOT_FOUND` 404, `TOO_MANY_USERS` 409, `KEY_NOT_FOUND` 404,
         `CONDITION_FAILED` 412, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED` 422, `RANGE_TOO_LARGE`
         422, `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422, `TOO_MANY_LEASES` 409,
         `QUOTA_EXCEEDED` 409, `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED` 410, `MEMBER_NOT_FOUND`
@@ -2012,6 +2013,11 @@ components:
                       items:
                         type: string
                       minItems: 1
+              namespace:
+                type: string
+                minLength: 1
+                maxLength: 128
+                description: A key prefix that the client sees as the whole store. Grants are relative to it
               grants:
                 type: array
                 items:

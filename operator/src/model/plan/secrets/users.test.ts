@@ -84,7 +84,7 @@ test("users are deleted and updated before others are created", () => {
 });
 
 test("a shard's KVCluster, whose spec has no users, deletes none", () => {
-  const shardOf = { name: "parent", uid: "uid", number: 1 };
+  const shardOf = { name: "parent", uid: "uid", number: 1, joined: true };
   const observed = settled(inputsWith({}), { nodes: leaderWith([app]) });
   const cluster = { ...observed.cluster, spec: { ...observed.cluster.spec, shardOf } };
   assert.deepEqual([planUsers(observed).length, planUsers({ ...observed, cluster })], [1, []]);
