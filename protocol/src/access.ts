@@ -5,7 +5,6 @@
 import Type from "typebox";
 import { count, strict, text } from "./fields.ts";
 import { type DocumentOf, type JsonSchema, jsonObject } from "./schema.ts";
-import { userSchema } from "./users.ts";
 
 /**
  * What a grant allows. `read`: get, list. `write`: put, delete, batch, range delete. `admin`:
@@ -141,7 +140,6 @@ export type PolicyFile = DocumentOf<typeof policyFileSchema>;
 export const policyFileSchema = jsonObject(
   {
     policies: Type.Array(policy, { maxItems: 4096 }),
-    users: Type.Optional(Type.Array(userSchema, { maxItems: 1024 })),
     quotas: Type.Optional(Type.Array(quota, { maxItems: 64 })),
   },
   { title: "PolicyFile", ...strict },
@@ -154,6 +152,7 @@ export const accessResponseSchema = jsonObject(
     subject: text("The token's `sub` claim, or empty if it has none"),
     issuer: Type.String(),
     expiresAt: Type.String({ format: "date-time", description: "When the token expires" }),
+    namespace: Type.Optional(namespaceSchema),
     grants: Type.Array(grant, {
       description: "The token's own grants and those of matching policies",
     }),
