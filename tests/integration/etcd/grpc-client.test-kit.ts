@@ -7,6 +7,8 @@ import { TestCall } from "../../../node/testing/api/grpc/etcd.ts";
 /** The request and the response of each method. */
 export interface Methods {
   Range: [etcd.RangeRequest, etcd.RangeResponse];
+  /** The response is that of all messages of the stream, merged. */
+  RangeStream: [etcd.RangeRequest, etcd.RangeResponse];
   Put: [etcd.PutRequest, etcd.PutResponse];
   DeleteRange: [etcd.DeleteRangeRequest, etcd.DeleteRangeResponse];
   Txn: [etcd.TxnRequest, etcd.TxnResponse];
@@ -31,10 +33,21 @@ export interface Methods {
 
 const [KV, LEASE, ELECTION] = ["etcdserverpb.KV", "etcdserverpb.Lease", "v3electionpb.Election"];
 
+const NOTHING = new Uint8Array(0);
+
 const methods: {
   readonly [M in keyof Methods]: [string, etcd.Message<Methods[M][0]>, etcd.Message<Methods[M][1]>];
 } = {
   Range: [KV, etcd.RangeRequest, etcd.RangeResponse],
+  RangeStream: [
+    KV,
+    etcd.RangeRequest,
+    {
+      ...etcd.RangeResponse,
+      decode: (bytes) =>
+        etcd.RangeStreamResponse.decode(bytes).rangeResponse ?? etcd.RangeResponse.decode(NOTHING),
+    },
+  ],
   Put: [KV, etcd.PutRequest, etcd.PutResponse],
   DeleteRange: [KV, etcd.DeleteRangeRequest, etcd.DeleteRangeResponse],
   Txn: [KV, etcd.TxnRequest, etcd.TxnResponse],
@@ -78,8 +91,11 @@ export class GrpcClient implements Disposable {
   /** Calls a gRPC method. @throws Error with the status code and its message */
   async call<M extends keyof Methods>(method: M, request: Methods[M][0]): Promise<Methods[M][1]> {
     const call = this.open(method).send(request).end();
-    const response = await call.next();
-    await call.next();
+    let response = await call.next();
+    for (let next = await call.next(); next !== null; next = await call.next()) {
+      const pages = [response, next] as etcd.RangeResponse[];
+      response = { ...next, kvs: pages.flatMap(({ kvs }) => kvs) };
+    }
     const { status, text } = await call.ended;
     if (status !== 0 || response === null) throw new Error(`${status}: ${text}`);
     return response;

@@ -161,6 +161,22 @@ test("a streamed range arrives in pages, and the last page has the header and to
   assert.equal((await call.ended).status, 0);
 });
 
+test("a streamed range accepts a sort target only without a sort order", async () => {
+  await using etcd = await makeEtcd();
+  await put(etcd, putOf("a", "2"));
+  await put(etcd, putOf("b", "1"));
+  const open = (sortOrder: RangeRequest["sortOrder"]) =>
+    etcd
+      .call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse])
+      .send(rangeOf("a", { ...all, sortTarget: Target.VALUE, sortOrder }))
+      .end();
+  const sorted = await open(Order.NONE).next();
+  assert.deepEqual(textsOf(sorted?.rangeResponse?.kvs ?? []), ["b=1", "a=2"]);
+  const rejected = open(Order.ASCEND);
+  assert.equal(await rejected.next(), null);
+  assert.equal((await rejected.ended).text, "RangeStream does not support custom sort orders");
+});
+
 test("the next page of a list reports the key count without counting again", async (t) => {
   await using etcd = await makeEtcd();
   for (const key of ["a", "b", "c"]) await put(etcd, putOf(key, key));

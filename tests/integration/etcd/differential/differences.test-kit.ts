@@ -7,6 +7,7 @@ import {
   type RangeRequest,
   type RangeResponse,
   type RequestOp,
+  RangeRequest_SortTarget as Target,
   type TxnRequest,
   type TxnResponse,
 } from "@kvcluster/protocol/etcd";
@@ -26,6 +27,26 @@ export function rangeForEtcd(request: RangeRequest): RangeRequest {
 export function rangeFromEtcd({ keysOnly }: RangeRequest, response: RangeResponse): RangeResponse {
   if (!keysOnly) return response;
   return { ...response, kvs: response.kvs.map((kv) => ({ ...kv, value: new Uint8Array(0) })) };
+}
+
+function isSortedStream({ sortTarget, sortOrder }: RangeRequest): boolean {
+  return sortTarget !== Target.KEY && sortOrder === Order.NONE;
+}
+
+/**
+ * Limits a sorted stream to one key or to the keys before "c". etcd sorts each chunk of a stream by
+ * itself, so the order is only comparable if all keys fit into the first chunk, which has ten.
+ */
+export function comparableStream(request: RangeRequest): RangeRequest {
+  if (!isSortedStream(request)) return request;
+  const { rangeEnd } = request;
+  const last = Buffer.from("c");
+  const isBeyond = Buffer.compare(rangeEnd, last) > 0 || (rangeEnd.length === 1 && !rangeEnd[0]);
+  return { ...request, limit: 0n, rangeEnd: isBeyond ? last : rangeEnd };
+}
+
+export function streamForEtcd(request: RangeRequest): RangeRequest {
+  return { ...rangeForEtcd(request), sortOrder: request.sortOrder };
 }
 
 export function transactionForEtcd({ compare, success, failure }: TxnRequest): TxnRequest {

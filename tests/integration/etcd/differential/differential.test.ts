@@ -157,6 +157,7 @@ class Comparison {
     if (kind < 0.36) return this.#lease();
     if (kind < 0.365) return this.#election();
     if (kind < 0.39) return this.#moveTo(this.#random.pick(this.#nodes));
+    if (kind < 0.47) return this.#stream();
     if (kind < 0.65) {
       const request = this.#requests.range();
       const forEtcd = differences.rangeForEtcd(request);
@@ -171,6 +172,12 @@ class Comparison {
     }
     const forEtcd = differences.transactionForEtcd(request);
     return this.#both("Txn", request, { forEtcd, fromEtcd: differences.transactionFromEtcd });
+  }
+
+  #stream(): Promise<unknown> {
+    const request = differences.comparableStream(this.#requests.range());
+    const forEtcd = differences.streamForEtcd(request);
+    return this.#both("RangeStream", request, { forEtcd, fromEtcd: differences.rangeFromEtcd });
   }
 
   #lease(): Promise<unknown> {
