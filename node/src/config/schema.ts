@@ -185,9 +185,15 @@ const compactionSchema = section({
       "in etcd. 0 disables automatic compaction.",
     { min: 0, max: 1_000_000_000, default: 100_000, unit: "revisions" },
   ),
+  retentionMs: milliseconds(
+    "Minimum age of the history that automatic compaction removes, like etcd's periodic " +
+      "compaction. It doesn't apply while the disk is almost full. 0 keeps only " +
+      "`retentionRevisions`.",
+    { min: 0, max: 31_536_000_000, default: 300_000 },
+  ),
   historyBytesMax: bytes(
-    "Maximum size of the history. Above it, the leader keeps fewer revisions than " +
-      "`retentionRevisions`. 0 means a tenth of the volume.",
+    "Maximum size of the history. Above it, the leader keeps less than " +
+      "`retentionRevisions` and `retentionMs`. 0 means a tenth of the volume.",
     { min: 0, max: 64 * 1024 * gibibyte, default: 0 },
   ),
   oldKeyRetentionMs: milliseconds(

@@ -13,13 +13,14 @@ const limits = {
   hashCheckMs: 100,
   diskStallMs: 50,
   historyKeptRevisions: 5,
+  historyKeptMs: 0,
   historyCheckMs: 100,
   historyGraceMs: 1000,
 };
 
 const configuration = { members: [{ id: node(1), name: "n1", role: "voter" }] };
 
-function createBench() {
+function createBench(historyKeptMs = 0) {
   const world = {
     nowMs: 0,
     role: "leader",
@@ -76,7 +77,7 @@ function createBench() {
       return Promise.resolve();
     },
   };
-  return { world, housekeeping: new Housekeeping(limits, ports) };
+  return { world, housekeeping: new Housekeeping({ ...limits, historyKeptMs }, ports) };
 }
 
 function checkpointAt(index: number): StateSummary {
@@ -211,4 +212,45 @@ test("the log isn't trimmed past a member that is down until it's so large that 
     world.endTrim();
   }
   assert.deepEqual(world.trims, [40, 5000]);
+});
+
+/** Writes a revision per millisecond, and returns the age of each compaction's revision. */
+async function writeUntil(
+  { world, housekeeping }: ReturnType<typeof createBench>,
+  endMs: number,
+): Promise<readonly number[]> {
+  const ages: number[] = [];
+  for (; world.nowMs < endMs; world.nowMs += 50) {
+    world.state = { ...world.state, revision: toRevision(1000 + world.nowMs) };
+    housekeeping.tick();
+    const command = world.proposed.pop();
+    if (command?.type !== "compact") continue;
+    ages.push(world.state.revision - command.revision);
+    world.state = { ...world.state, compactRevision: command.revision };
+    world.endProposal(true);
+    await new Promise(setImmediate);
+  }
+  return ages;
+}
+
+test("a leader keeps the history of the retention period, even right after its start", async () => {
+  const bench = createBench(6400);
+  assert.deepEqual(await writeUntil(bench, 6400), []);
+  assert.deepEqual(new Set(await writeUntil(bench, 20_000)), new Set([6400]));
+});
+
+test("a new leader knows the age of the revisions that it applied as a follower", async () => {
+  const bench = createBench(6400);
+  bench.world.role = "follower";
+  assert.deepEqual(await writeUntil(bench, 10_000), []);
+  bench.world.role = "leader";
+  assert.deepEqual(await writeUntil(bench, 10_050), [6400]);
+});
+
+test("the retention period doesn't apply if the history is too large or the disk is full", async () => {
+  const bench = createBench(6400);
+  bench.world.excess.historyRevision = 1500;
+  assert.deepEqual(await writeUntil(bench, 1050), [500]);
+  bench.world.hasSpace = false;
+  assert.deepEqual(await writeUntil(bench, 1100), [limits.historyKeptRevisions]);
 });

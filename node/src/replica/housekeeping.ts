@@ -6,6 +6,7 @@ import { type Command, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckOptions } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
+import { RevisionTimes } from "./revision-times.ts";
 import {
   CatchingUp,
   isSnapshotCostly,
@@ -20,6 +21,7 @@ export interface HousekeepingLimits extends TrimLimits {
   readonly hashCheckMs: number;
   readonly diskStallMs: number;
   readonly historyKeptRevisions: number;
+  readonly historyKeptMs: number;
   readonly historyCheckMs: number;
   readonly historyGraceMs: number;
 }
@@ -84,6 +86,7 @@ export class Housekeeping {
   readonly #historySizeCheck: Chore;
   readonly #handOver: Chore;
   readonly #catchingUp: CatchingUp;
+  readonly #revisionTimes: RevisionTimes;
   #trimming = false;
   /** The oldest revision whose history storage must keep. Null before the first tick. */
   #retainedRevision: number | null = null;
@@ -100,6 +103,7 @@ export class Housekeeping {
     this.#historySizeCheck = new Chore(HISTORY_SIZE_CHECK_MS, nowMs);
     this.#handOver = new Chore(limits.diskStallMs, nowMs);
     this.#catchingUp = new CatchingUp(limits.logEntriesKept);
+    this.#revisionTimes = new RevisionTimes(limits.historyKeptMs);
   }
 
   /** Number of checks, compactions and leadership transfers that failed. They are retried. */
@@ -122,8 +126,9 @@ export class Housekeeping {
     this.#trim();
     this.#releaseHistory();
     this.hashCheck.tick();
-    if (this.#options.status().role !== "leader") return;
     const nowMs = this.#options.monotonicMs();
+    this.#revisionTimes.record(nowMs, this.#options.state().revision);
+    if (this.#options.status().role !== "leader") return;
     if (this.#hashCheckChore.isDue(nowMs)) this.#checkHash(nowMs);
     if (this.#historyCheck.isDue(nowMs)) this.#compactHistory(nowMs);
     if (this.#historySizeCheck.isDue(nowMs)) this.#shrinkHistory(nowMs);
@@ -188,10 +193,12 @@ export class Housekeeping {
     this.#hashCheckChore.begin(nowMs, this.hashCheck.begin(checkpoint.index));
   }
 
+  /** Compacts what both retention settings allow. If space is low, the age doesn't count. */
   #compactHistory(nowMs: number): void {
     const { revision, compactRevision } = this.#options.state();
     const { historyKeptRevisions } = this.#limits;
-    const target = revision - historyKeptRevisions;
+    const expired = this.#options.hasSpace() ? this.#revisionTimes.expiredRevision : revision;
+    const target = Math.min(revision - historyKeptRevisions, expired);
     if (historyKeptRevisions === 0 || target <= compactRevision) return;
     const command: Command = { type: "compact", revision: toRevision(target) };
     this.#historyCheck.begin(nowMs, this.#options.propose(command));

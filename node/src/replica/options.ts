@@ -35,6 +35,8 @@ export interface ReplicaOptions {
   readonly diskStallMs: number;
   /** Number of revisions to keep. The leader compacts older ones; 0 disables that. */
   readonly historyKeptRevisions: number;
+  /** Revisions that are younger than this are kept too, while there is space, in ms. */
+  readonly historyKeptMs: number;
   /** Minimum interval between the leader's history compactions, in ms. */
   readonly historyCheckMs: number;
   /** Compacted history stays this long for open watches and committed transactions, ms. */

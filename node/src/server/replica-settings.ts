@@ -38,6 +38,7 @@ export function replicaOptions(config: Config): ReplicaOptions {
     logTrimEntries: config.log.trimEntries,
     snapshotsSentMax: config.log.snapshotsSentMax,
     historyKeptRevisions: config.compaction.retentionRevisions,
+    historyKeptMs: config.compaction.retentionMs,
     historyCheckMs: config.compaction.intervalMs,
     historyGraceMs: config.compaction.graceMs,
     requestMaxMs: config.timeouts.requestMaxMs,

@@ -61,6 +61,7 @@ const options: ReplicaOptions = {
   hashCheckMs: 0,
   diskStallMs: 1000,
   historyKeptRevisions: 0,
+  historyKeptMs: 0,
   historyCheckMs: 1000,
   historyGraceMs: 0,
   requestMaxMs: 1000,

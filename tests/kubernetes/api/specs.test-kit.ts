@@ -133,6 +133,7 @@ export const fullSpec: JsonObject = {
     },
     compaction: {
       retentionRevisions: 50_000,
+      retentionMs: 600_000,
       historyBytesMax: 1_073_741_824,
       oldKeyRetentionMs: 60_000,
     },

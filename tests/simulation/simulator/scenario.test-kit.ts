@@ -123,6 +123,7 @@ function drawOptions(random: Random): Omit<ReplicaOptions, "origin"> {
     hashCheckMs: random.pick([500, 2000]),
     diskStallMs: random.pick([300, 2000]),
     historyKeptRevisions: random.pick([0, 20, 200]),
+    historyKeptMs: 0,
     historyCheckMs: 500,
     historyGraceMs: 100,
     requestMaxMs: 2000,

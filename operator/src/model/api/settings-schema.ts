@@ -73,6 +73,9 @@ export const settingsSchema = Type.Object(
           retentionRevisions: setting("Revisions of history that are kept. 0: all.", {
             max: 1_000_000_000,
           }),
+          retentionMs: setting("Minimum time for which history is kept. Milliseconds.", {
+            max: 365 * 86_400_000,
+          }),
           historyBytesMax: setting("Maximum size of the history. 0: a tenth of the volume.", {
             max: 64 * 2 ** 40,
           }),

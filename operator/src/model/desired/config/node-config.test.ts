@@ -129,6 +129,7 @@ test("the spec's settings reach the node, which accepts even their extreme value
     },
     compaction: {
       retentionRevisions: compaction.retentionRevisions,
+      retentionMs: compaction.retentionMs,
       historyBytesMax: compaction.historyBytesMax,
       oldKeyRetentionMs: compaction.oldKeyRetentionMs,
     },
