@@ -35,6 +35,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     members: "show, add and remove members",
     leader: "transfer the leadership",
     shards: "show shards, and move keys",
+    tenants: "show, move, export and delete tenants",
     hash: "compare the data of the nodes",
     encryption: "manage encryption keys",
     snapshot: "save, verify and restore backups",

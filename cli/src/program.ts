@@ -19,6 +19,7 @@ import {
   addPeerCertsCommand,
   addShardsCommands,
   addShellCommand,
+  addTenantsCommands,
   addUsersCommands,
 } from "./commands/lazy.ts";
 import { addLeaseCommands } from "./commands/lease.ts";
@@ -120,6 +121,7 @@ export function addStoreCommands(program: Command, streams: CliStreams): void {
   addLeaseCommands(program, streams);
   addClusterCommands(program, streams);
   addShardsCommands(program, streams);
+  addTenantsCommands(program, streams);
   addCheckCommand(program, streams);
   addEncryptionCommands(program, streams);
   addTopCommand(program, streams);

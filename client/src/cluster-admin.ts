@@ -9,6 +9,7 @@ import type {
   Claims,
   ClusterHistory,
   ClusterSecurity,
+  ClusterTenants,
   JoinBody,
   KeyLocation,
   LeaderResponse,
@@ -44,6 +45,7 @@ import {
   decodeChange,
   decodeClusterHistory,
   decodeClusterSecurity,
+  decodeClusterTenants,
   decodeIdentity,
   decodeKeyLocation,
   decodeLeader,
@@ -411,6 +413,17 @@ export class ClusterAdmin {
   async security(options: ShardOptions = {}): Promise<ClusterSecurity> {
     const call = { kind: "read", method: "GET", path: "/v1/cluster/security" } as const;
     return decodeClusterSecurity(await this.#requester.send(...toShard(call, options)));
+  }
+
+  /**
+   * Returns the tenants, and what each uses on each member of one shard. Needs the `admin` verb.
+   *
+   * @example
+   * console.log((await client.admin.tenants()).tenants);
+   */
+  async tenants(options: ShardOptions = {}): Promise<ClusterTenants> {
+    const call = { kind: "read", method: "GET", path: "/v1/cluster/tenants" } as const;
+    return decodeClusterTenants(await this.#requester.send(...toShard(call, options)));
   }
 
   /**

@@ -217,6 +217,14 @@ export {
   type ValueEncryption,
 } from "./status.ts";
 export {
+  type ClusterTenants,
+  clusterTenantsSchema,
+  MEASURED_TENANTS_MAX,
+  type Tenant,
+  type TenantUsage,
+  tenantReportSchema,
+} from "./tenants.ts";
+export {
   type ComparisonOperator,
   type JsonRange,
   type TransactionComparison,

@@ -33,7 +33,15 @@ export const leaseRequestSchema = jsonObject(
 
 /** Response to `POST /v1/leases`, and an item of `GET /v1/leases`. */
 export type LeaseSummary = DocumentOf<typeof leaseSummarySchema>;
-export const leaseSummarySchema = jsonObject(summaryFields, { title: "LeaseSummary" });
+export const leaseSummarySchema = jsonObject(
+  {
+    ...summaryFields,
+    creatorPrefix: Type.Optional(
+      text("The prefix of all keys that its creator could write. Only in an administrator's list"),
+    ),
+  },
+  { title: "LeaseSummary" },
+);
 
 /** Response to `GET /v1/leases`. */
 export type LeaseList = DocumentOf<typeof leaseListSchema>;

@@ -79,6 +79,12 @@ export const moveRequestSchema = jsonObject(
       description: "The prefix of the keys to move",
     }),
     shard: count("The number of the target shard"),
+    dedicated: Type.Optional(
+      flag(
+        "Whether to reserve the shard for the prefix. Other keys then move off it, and the " +
+          "balancer ignores it until the prefix is moved again. Shard 0 can't be reserved",
+      ),
+    ),
   },
   strict,
 );
@@ -112,6 +118,7 @@ const shardStatus = jsonObject({
   rolledBack: Type.Optional(
     flag("True if the shard has lost committed writes. It's unavailable until it's recovered"),
   ),
+  dedicatedTo: Type.Optional(text("The prefix for which the shard is reserved")),
   leader: nullable(Type.String(), "The name of the shard's leader, if one is known"),
   revision: count("The shard's latest known revision"),
   freeBytes: count("The free disk space beyond the reserve, on the member that has the least"),

@@ -27,7 +27,7 @@ interface ExportFlags {
 }
 
 /** Converts an entry to the JSON format that `kv batch` and `kv import` accept. */
-function toItem({ key, value }: Entry): object {
+export function toItem({ key, value }: Pick<Entry, "key" | "value">): object {
   return {
     type: "put",
     ...jsonBytes("key", key),
@@ -80,6 +80,7 @@ async function exportKeys(
 }
 
 interface ImportFlags {
+  readonly into?: string;
   readonly fromLine?: string;
 }
 
@@ -93,6 +94,11 @@ function importKeys(
     signal.addEventListener("abort", () => session.streams.stdin.destroy(signal.reason));
     await importLines(session, flags);
   });
+}
+
+function withPrefix(item: BatchItem, prefix: string | undefined): BatchItem {
+  if (prefix === undefined) return item;
+  return { ...item, key: Buffer.concat([Buffer.from(prefix), Buffer.from(item.key)]) };
 }
 
 async function importLines(session: Session, flags: ImportFlags): Promise<void> {
@@ -120,7 +126,7 @@ async function importLines(session: Session, flags: ImportFlags): Promise<void> 
         number += 1;
         bytes += Buffer.byteLength(line) + 1;
         if (number < first || line.trim() === "") continue;
-        items.push(parseBatchLine(line, number));
+        items.push(withPrefix(parseBatchLine(line, number), flags.into));
         chars += line.length;
       }
       await send();
@@ -188,6 +194,7 @@ export function addDataCommands(program: Command, streams: CliStreams): void {
   program
     .command("import")
     .description("import the output of kv export from standard input; other keys are kept")
+    .option("--into <prefix>", "put this before each key, as for the output of kv tenants export")
     .option("--from-line <n>", "continue an import that failed")
     .action(actionOf(streams, importKeys));
   program

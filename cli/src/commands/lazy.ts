@@ -153,7 +153,9 @@ export function addShellCommand(
 }
 
 export function addShardsCommands(program: Command, streams: CliStreams): void {
-  const run = (task: keyof typeof import("./shards.ts")): ReturnType<typeof actionOf> =>
+  const run = (
+    task: Exclude<keyof typeof import("./shards.ts"), "awaitMove">,
+  ): ReturnType<typeof actionOf> =>
     actionOf(
       streams,
       lazily(async () => (await import("./shards.ts"))[task]),
@@ -192,4 +194,32 @@ export function addShardsCommands(program: Command, streams: CliStreams): void {
         "\nExample:\n  kv shards recover 2=http://10.0.2.1:5000",
     )
     .action(run("recover"));
+}
+
+export function addTenantsCommands(program: Command, streams: CliStreams): void {
+  const run = (task: keyof typeof import("../tenants/commands.ts")): ReturnType<typeof actionOf> =>
+    actionOf(
+      streams,
+      lazily(async () => (await import("../tenants/commands.ts"))[task]),
+    );
+  const tenants = program
+    .command("tenants")
+    .description("show what each tenant uses; a tenant is the one prefix of a user or a policy")
+    .action(run("list"));
+  tenants
+    .command("move <name> [shard]")
+    .description("move a tenant to a shard of its own, or with 0 back to the shared shards")
+    .action(run("move"));
+  tenants
+    .command("export <name>")
+    .description("print a tenant's keys at one revision, without its prefix, for kv import")
+    .option("--include-leased", "also keys that have a lease; an import makes them permanent")
+    .addHelpText("after", "\nExample:\n  kv tenants export red | kv import --into /copy/")
+    .action(run("exportKeys"));
+  tenants
+    .command("delete <name>")
+    .description("delete a tenant's users, keys and leases")
+    .option("--yes", "don't ask for confirmation")
+    .option("--unlisted", "<name> is the prefix of a tenant that has no user or policy anymore")
+    .action(run("remove"));
 }

@@ -60,6 +60,9 @@ function notesOf(status: ShardsResponse): readonly string[] {
   return [
     describeHints(prefixes),
     `balancer: ${status.balance ? "on" : "off"}`,
+    ...status.shards.flatMap(({ number, dedicatedTo }) =>
+      dedicatedTo ? [`shard ${number} is dedicated to ${JSON.stringify(dedicatedTo)}`] : [],
+    ),
     requested && `requested: ${describeRange(requested)}, for shard ${requested.shard}`,
     move ? `moving: ${describeMove(move)}` : lastMove && `last move: ${describeMove(lastMove)}`,
     ...status.losses.map((loss) => `last recovery: ${describeLoss(loss)}`),
@@ -260,14 +263,19 @@ class MoveWaiter {
   }
 }
 
-export async function move(session: Session, words: readonly string[]): Promise<void> {
-  const [prefix = "", shard = ""] = words;
-  assertNamed("the prefix", prefix);
-  const goal = { prefix, shard: parseShard(shard) };
+/** Requests a move, and shows its progress until it ends. */
+export async function awaitMove(session: Session, goal: MoveRequest): Promise<void> {
   try {
     await session.withClient((client) => new MoveWaiter(session, goal).run(client));
   } finally {
     if (drawsProgress(session)) await drawProgress(session, "");
   }
+}
+
+export async function move(session: Session, words: readonly string[]): Promise<void> {
+  const [prefix = "", shard = ""] = words;
+  assertNamed("the prefix", prefix);
+  const goal = { prefix, shard: parseShard(shard) };
+  await awaitMove(session, goal);
   await session.print(goal, `${JSON.stringify(prefix)} is on shard ${goal.shard}`);
 }

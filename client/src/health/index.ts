@@ -33,3 +33,4 @@ export {
   describeRange,
   findShardProblems,
 } from "./shards.ts";
+export { sumTenants, type TenantTotals } from "./tenants.ts";

@@ -14,11 +14,13 @@ import {
   type ClusterHistory,
   type ClusterSecurity,
   type ClusterStatus,
+  type ClusterTenants,
   type CompactResponse,
   changeResponseSchema,
   clusterHistorySchema,
   clusterSecuritySchema,
   clusterStatusSchema,
+  clusterTenantsSchema,
   compactResponseSchema,
   type DeleteResponse,
   deleteResponseSchema,
@@ -174,6 +176,10 @@ export const decodeUsers: Decode<UserList> = documentOf(userListSchema, "UserLis
 export const decodeRole: Decode<RoleInfo> = documentOf(roleInfoSchema, "RoleInfo");
 export const decodeRoles: Decode<RoleList> = documentOf(roleListSchema, "RoleList");
 export const decodeKeyLocation: Decode<KeyLocation> = documentOf(keyLocationSchema, "KeyLocation");
+export const decodeClusterTenants: Decode<ClusterTenants> = documentOf(
+  clusterTenantsSchema,
+  "ClusterTenants",
+);
 export const decodeClusterSecurity: Decode<ClusterSecurity> = documentOf(
   clusterSecuritySchema,
   "ClusterSecurity",

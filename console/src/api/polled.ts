@@ -19,8 +19,16 @@ export interface Polled<T> {
   readonly refresh: () => void;
 }
 
-/** Polls a path at an interval. @param path null to poll nothing */
-export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
+/**
+ * Polls a path at an interval.
+ * @param path null to poll nothing
+ * @param load fetches the value, if that takes several requests
+ */
+export function usePolled<T>(
+  path: string | null,
+  everyMs: number,
+  load: typeof fetchJson<T> = fetchJson,
+): Polled<T> {
   const [known, setKnown] = useState<Omit<Polled<T>, "refresh">>({
     value: null,
     valuePath: "",
@@ -34,7 +42,7 @@ export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
     let timer = 0;
     const next = async (): Promise<void> => {
       try {
-        const value = await fetchJson<T>(path, { signal: left.signal, timeoutMs: 5_000 });
+        const value = await load(path, { signal: left.signal, timeoutMs: 5_000 });
         setKnown({ value, valuePath: path, at: Date.now(), error: null });
       } catch (error) {
         if (left.signal.aborted) return;
@@ -48,6 +56,6 @@ export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
       left.abort();
       clearTimeout(timer);
     };
-  }, [path, everyMs, round]);
+  }, [path, everyMs, round, load]);
   return { ...known, refresh: () => setRound((before) => before + 1) };
 }

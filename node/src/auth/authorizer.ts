@@ -8,7 +8,8 @@ import { ApiError } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
 import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/grants.ts";
-import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
+import { findTenants, tenantPrefixOf } from "./policies/tenants.ts";
+import { principalsOf, type VerifiedIdentity, type Verifier } from "./tokens/verifier.ts";
 import type { LogIn } from "./users/login.ts";
 
 /** The error code for each failure reason. A caller learns only the code. */
@@ -126,6 +127,8 @@ export function createTokenAuthorizer(options: {
     },
     allows: (identity, permission) => findMissing(identity, permission) === null,
     rules: (filter) => effectiveRules(verifier.rules, filter),
+    tenants: () => findTenants(principalsOf(verifier.rules)),
+    tenantOf: tenantPrefixOf,
     accessOf(identity) {
       const { login, grants } = identity;
       const notAfterMs =

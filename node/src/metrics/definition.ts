@@ -8,7 +8,13 @@ import type { ClientLimitName, ShardBackupStatus } from "@kvcluster/protocol";
 import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
 import type { Identity, NodePhase, ReplicaStatus, StorageStats } from "../replica/index.ts";
-import type { AuditStats, MemoryUsage, ShardingStats, WatchStats } from "../service/index.ts";
+import type {
+  AuditStats,
+  MemoryUsage,
+  NamedUsage,
+  ShardingStats,
+  WatchStats,
+} from "../service/index.ts";
 import type { TransportStats } from "../transport/index.ts";
 
 export type MetricUnit = "seconds" | "bytes" | "entries" | "items" | "ratio" | "boolean" | "info";
@@ -48,6 +54,7 @@ export interface Snapshot {
   readonly audit: AuditStats | null;
   /** Requests rejected because their client was at its limit. */
   readonly limited: ReadonlyMap<ClientLimitName, number>;
+  readonly tenants: readonly NamedUsage[];
   /** The sharding statistics, or null unless the store has several shards. */
   readonly sharding: ShardingStats | null;
   /** The backup statistics, or null if backups are off. Only the leader has a status. */

@@ -32,6 +32,7 @@ import {
   requestDurationDoc,
 } from "./request-recorder.ts";
 import { shardMetrics } from "./shard-metrics.ts";
+import { tenantMetrics } from "./tenant-metrics.ts";
 
 /** The sources of the metrics. Each is called once for each scrape. */
 export interface MetricsSources {
@@ -47,6 +48,7 @@ export interface MetricsSources {
   readonly watches: () => WatchStats;
   readonly memory: () => Snapshot["memory"];
   readonly limited: () => Snapshot["limited"];
+  readonly tenants: () => Snapshot["tenants"];
   readonly audit: () => Snapshot["audit"];
   /** The setting `sharding.shard`. Unless it's -1, every sample has it as a label. */
   readonly shard: number;
@@ -91,6 +93,7 @@ const pulledGroups: readonly { readonly title: string; readonly metrics: PulledM
   { title: "Sharding", metrics: [...shardMetrics] },
   { title: "Backups", metrics: [...backupMetrics] },
   { title: "Access", metrics: [...accessMetrics] },
+  { title: "Tenants", metrics: [...tenantMetrics] },
   { title: "Encryption", metrics: [...encryptionMetrics] },
 ];
 
@@ -124,6 +127,7 @@ function takeSnapshot(sources: MetricsSources): Snapshot {
     watches: sources.watches(),
     memory: sources.memory(),
     limited: sources.limited(),
+    tenants: sources.tenants(),
     audit: sources.audit(),
     sharding: sources.sharding(),
     backup: sources.backup(),

@@ -48,6 +48,7 @@ export type {
   OtherShards,
   PeerMessage,
   PendingChange,
+  PrefixObserver,
   PrefixUsage,
   ProposalResult,
   Recovered,

@@ -204,6 +204,13 @@ export interface UsageMeter {
   readonly usage: readonly PrefixUsage[];
 }
 
+/** Like `UsageMeter`, for many prefixes whose totals are rarely read and may be a moment old. */
+export interface PrefixObserver {
+  observe(prefixes: readonly Uint8Array[]): void;
+  /** Returns this shard's totals. The map's keys are the prefixes, converted with `toBound`. */
+  observed(): ReadonlyMap<string, PrefixUsage>;
+}
+
 /** The Raft log and the state machine of this node. Calls are executed in order. */
 export interface Storage {
   readonly reader: StateReader;

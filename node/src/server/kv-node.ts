@@ -23,6 +23,7 @@ import {
   type NodePhase,
   type NodeService,
   type PendingChange,
+  type PrefixObserver,
   type PrefixUsage,
   Replica,
   ReplicaError,
@@ -105,13 +106,14 @@ function describeComparison({ index, majority, members }: HashComparison): LogLi
 }
 
 /**
- * Measures the usage of prefixes that have a quota. It remembers the prefixes until the storage is
+ * Measures the usage of quotas and tenants. It remembers their prefixes until the storage is
  * open, because policies are loaded before that.
  */
-export class NodeUsage implements UsageMeter {
+export class NodeUsage implements UsageMeter, PrefixObserver {
+  #observing: readonly Uint8Array[] = [];
   #prefixes: readonly Uint8Array[] = [];
   /** The usage meter of the open storage, or null before the storage is opened. */
-  #meter: UsageMeter | null = null;
+  #meter: (UsageMeter & PrefixObserver) | null = null;
   #shards: Shards | null = null;
 
   countUsage(prefixes: readonly Uint8Array[]): void {
@@ -122,6 +124,15 @@ export class NodeUsage implements UsageMeter {
 
   get usage(): readonly PrefixUsage[] {
     return (this.#shards ?? this.#meter)?.usage ?? [];
+  }
+
+  observe(prefixes: readonly Uint8Array[]): void {
+    this.#observing = prefixes;
+    this.#meter?.observe(prefixes);
+  }
+
+  observed(): ReturnType<PrefixObserver["observed"]> {
+    return this.#meter?.observed() ?? new Map();
   }
 
   /** Returns the quota usage on this shard only. */
@@ -136,10 +147,11 @@ export class NodeUsage implements UsageMeter {
   }
 
   /** Starts measuring the storage used under each quota prefix, once the storage is open. */
-  attach(meter: UsageMeter, shards: Shards | null): void {
+  attach(meter: UsageMeter & PrefixObserver, shards: Shards | null): void {
     this.#shards = shards;
     this.#meter = meter;
     if (this.#prefixes.length > 0) meter.countUsage(this.#prefixes);
+    if (this.#observing.length > 0) meter.observe(this.#observing);
   }
 }
 

@@ -135,6 +135,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     sealer: encryption,
     history,
     usage,
+    observer: usage,
     peers: node.peers,
     shards: node.shards,
     backup: (action, deadlineMs) => node.backup(action, deadlineMs),
@@ -150,13 +151,17 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     watches: () => service.watches.stats(),
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
+    tenants: () => service.tenants.usage(),
     audit: () => audit?.stats() ?? null,
     shard: config.sharding.shard,
     sharding: () => shardingStats(node.shards.current()),
     backup: () => node.backupStats(),
   });
   metrics = made;
-  const keeping = setInterval(() => made.keepHistory(Date.now()), HISTORY_TICK_MS).unref();
+  const keeping = setInterval(() => {
+    made.keepHistory(Date.now());
+    service.tenants.refresh();
+  }, HISTORY_TICK_MS).unref();
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
@@ -238,6 +243,7 @@ async function serveReason(
     watches: () => service.watches.stats(),
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
+    tenants: () => service.tenants.usage(),
     audit: () => audit?.stats() ?? null,
     shard: setup.config.sharding.shard,
     sharding: () => null,

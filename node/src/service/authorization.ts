@@ -9,6 +9,7 @@ import type {
   Grant,
   LoginRequest,
   LoginResponse,
+  Tenant,
   Verb,
 } from "@kvcluster/protocol";
 
@@ -120,6 +121,10 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError INVALID_PARAMETER for claims that could belong to several issuers
    */
   rules(filter: RulesFilter): Omit<AccessRules, "quotas">;
+  /** Lists the tenants, sorted by prefix. The list changes only when `version` does. */
+  tenants(): readonly Tenant[];
+  /** Returns the prefix to which a client is confined, or null if there is none. */
+  tenantOf(identity: I): string | null;
   /** Returns a client's own grants. @throws ApiError FORBIDDEN if there are none */
   accessOf(identity: I): Access;
 }

@@ -13,6 +13,7 @@ export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
 export { type LoginRenewals, renewalPageSchema } from "./admin/login-sync.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
 export { type ShardingStats, shardingStats } from "./admin/sharding.ts";
+export type { NamedUsage } from "./admin/tenants.ts";
 export {
   type Access,
   type AdmittedCall,

@@ -6,6 +6,7 @@ import {
   hasKeys,
   type Interval,
   isSameKey,
+  overlaps,
   prefixInterval,
   SHARDS_MAX,
   type ShardEntry,
@@ -79,6 +80,31 @@ export async function updateMap(
   throw new ReplicaError("DEADLINE_EXCEEDED", "the shard map kept changing; nothing was changed");
 }
 
+/** Returns the dedicated shards, except for one whose move is being given up. */
+export function withoutGoal({ dedicated, goal }: ShardMap): ShardMap["dedicated"] {
+  return dedicated.filter(({ shard, prefix }) => shard !== goal?.to || prefix !== goal.start);
+}
+
+/** Returns the dedicated shards after a move request. Moving a prefix again releases its shard. */
+function dedicate(
+  map: ShardMap,
+  goal: NonNullable<ShardMap["goal"]>,
+  isDedicated: boolean,
+): ShardMap["dedicated"] {
+  if (isDedicated && (goal.to === 0 || goal.start === ""))
+    throw invalid("shard 0 can't be dedicated, and neither can a shard for all keys");
+  const others = map.dedicated.filter(({ prefix }) => prefix !== goal.start);
+  const taken = others.find(
+    ({ shard, prefix }) => shard === goal.to || overlaps(prefixInterval(prefix), goal),
+  );
+  if (taken !== undefined) {
+    const owner = quote(taken.prefix);
+    throw conflict(`shard ${taken.shard} is dedicated to ${owner}: move that prefix first`);
+  }
+  const all = isDedicated ? [...others, { shard: goal.to, prefix: goal.start }] : others;
+  return all.toSorted((one, other) => one.shard - other.shard);
+}
+
 /** Validates sorted hints. @throws ReplicaError SHARDING_INVALID */
 export function checkPrefixes(prefixes: readonly string[]): void {
   for (const [at, prefix] of prefixes.entries()) {
@@ -135,6 +161,7 @@ export class ShardAdmin {
         shards,
         prefixes: prefixes ?? map.prefixes,
         goal: isLeaving ? null : map.goal,
+        dedicated: map.dedicated.filter(({ shard }) => shards[shard]?.phase !== "draining"),
         balances: spec.balances ?? map.balances,
         retainMs: spec.retainMs ?? map.retainMs,
       };
@@ -165,24 +192,40 @@ export class ShardAdmin {
   }
 
   /** Requests that all keys with a prefix move to a shard. */
-  async move(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
+  move(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
+    return this.#request(prefix, { to, isDedicated: false }, deadlineMs);
+  }
+
+  /** Like `move`, and reserves the shard for the prefix. Its other keys move off later. */
+  dedicate(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
+    return this.#request(prefix, { to, isDedicated: true }, deadlineMs);
+  }
+
+  async #request(
+    prefix: Uint8Array,
+    { to, isDedicated }: { readonly to: number; readonly isDedicated: boolean },
+    deadlineMs: number,
+  ): Promise<void> {
     if (prefix.length > BOUND_LENGTH_MAX)
       throw invalid(`the prefix has more than ${BOUND_LENGTH_MAX} bytes`);
     const interval = prefixInterval(toBound(prefix));
     await updateMap(this.#topology, this.#topology.deadline(deadlineMs), async (map) => {
       const goal = { ...interval, to };
-      if (JSON.stringify(goal) === JSON.stringify(map.goal)) return null;
+      const dedicated = dedicate(map, goal, isDedicated);
+      if (JSON.stringify(goal) === JSON.stringify(map.goal)) return { dedicated };
       checkMove(map, goal);
       await this.#checkTarget(interval, to);
-      return { goal };
+      return { goal, dedicated };
     });
   }
 
   /** Cancels the requested and the running move. A move past its commit point still finishes. */
   async cancel(deadlineMs: number): Promise<void> {
-    await updateMap(this.#topology, this.#topology.deadline(deadlineMs), ({ goal, move }) => {
+    await updateMap(this.#topology, this.#topology.deadline(deadlineMs), (map) => {
+      const { goal, move } = map;
       if (goal === null && move === null) throw conflict("no move is running");
-      return { goal: null, cancelReason: move === null ? "" : CANCELED_BY_ADMIN };
+      const cancelReason = move === null ? "" : CANCELED_BY_ADMIN;
+      return { goal: null, cancelReason, dedicated: withoutGoal(map) };
     });
   }
 

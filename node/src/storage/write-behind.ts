@@ -20,6 +20,7 @@ import {
 import type { Entry, LogIndex, LogWrite, SnapshotMetadata } from "../raft/index.ts";
 import type {
   Applied,
+  PrefixObserver,
   PrefixUsage,
   SnapshotSink,
   StateReader,
@@ -57,7 +58,7 @@ const CACHE_SHARE = 1 / 2;
 /** The most unapplied entries that are kept for the overlay. Older ones go to the writer thread. */
 const KEPT_ENTRIES_MAX = 256;
 
-export class WriteBehind implements Storage, UsageMeter {
+export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
   readonly reader: StateReader;
   readonly #client: WriterClient;
   readonly #options: WriteBehindOptions;
@@ -297,6 +298,14 @@ export class WriteBehind implements Storage, UsageMeter {
       keys: keys + (this.#growth[at]?.keys ?? 0),
       bytes: bytes + (this.#growth[at]?.bytes ?? 0),
     }));
+  }
+
+  observe(prefixes: readonly Uint8Array[]): void {
+    this.#client.observe(prefixes);
+  }
+
+  observed(): ReadonlyMap<string, PrefixUsage> {
+    return this.#client.observed();
   }
 
   #recountGrowth(): void {

@@ -57,6 +57,7 @@ const map: ShardMap = {
   })),
   prefixes: ["p"],
   balances: true,
+  dedicated: [{ shard: 1, prefix: "p" }],
   retainMs: 2,
   goal: { ...interval, to: 1 },
   move,

@@ -243,6 +243,9 @@ export function makeSources(status: (() => ReplicaStatus) | null): MetricsSource
     memory: () => [{ kind: "upload", bytes: 100, guaranteedBytes: 800, bytesMax: 2000 }],
     watches: () => ({ open: 3, changesSent: 40 }),
     limited: () => new Map([["watches", 7]]),
+    tenants: () => [
+      { name: "red", prefix: "/red/", keys: 1, bytes: 2, requests: 3, watches: 4, rejections: 5 },
+    ],
     audit: () => ({ entries: 50, lost: 6, isFailing: true, sealed: null }),
     shard: -1,
     sharding: () => null,

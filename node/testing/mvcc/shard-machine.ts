@@ -21,6 +21,7 @@ const MAP: Omit<ShardMap, "shards"> = {
   version: 1,
   prefixes: [""],
   balances: false,
+  dedicated: [],
   retainMs: 0,
   goal: null,
   move: null,

@@ -84,6 +84,7 @@ const samples: Readonly<Record<string, Sample>> = {
   "GET /v1/shards/locate": admin({ method: "GET", url: "/v1/shards/locate?key=k" }),
   "GET /v1/cluster/history": admin({ method: "GET", url: "/v1/cluster/history?own=true" }),
   "GET /v1/cluster/watches": admin({ method: "GET", url: "/v1/cluster/watches?own=true" }),
+  "GET /v1/cluster/tenants": admin({ method: "GET", url: "/v1/cluster/tenants?own=true" }),
   "GET /v1/cluster/security": admin({ method: "GET", url: "/v1/cluster/security?own=true" }),
   "POST /v1/cluster/bootstrap": admin({ method: "POST", url: "/v1/cluster/bootstrap" }),
   "POST /v1/cluster/join": admin(json("POST", "/v1/cluster/join", joining)),

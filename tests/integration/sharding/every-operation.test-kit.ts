@@ -161,7 +161,14 @@ export const withoutOrder: Operations = {
   "serializable Range": ({ client, own }) =>
     client.etcd("kv/range", { ...tree(own), serializable: true }),
   ...Object.fromEntries(
-    ["status", "cluster", "cluster/members", "cluster/security", "cluster/history"].map((path) => [
+    [
+      "status",
+      "cluster",
+      "cluster/members",
+      "cluster/security",
+      "cluster/tenants",
+      "cluster/history",
+    ].map((path) => [
       `${path} of a shard`,
       ({ client, shard }: Site) => client.http(`GET /v1/${path}?shard=${shard}`),
     ]),

@@ -19,6 +19,7 @@ import { pathOf, questionIn, questionOf, summarize } from "./question.ts";
 import { QuestionForm } from "./question-form.tsx";
 import { Quotas } from "./quotas.tsx";
 import { GrantList, Keys, Policies } from "./rules.tsx";
+import { Tenants } from "./tenants.tsx";
 
 const REFRESH_MS = 10_000;
 
@@ -57,6 +58,7 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
         <>
           <Policies policies={value.policies} />
           {valuePath.includes("?") ? null : <Quotas quotas={value.quotas} />}
+          {valuePath.includes("?") ? null : <Tenants />}
           <Keys keys={value.keys} isFiltered={valuePath.includes("?")} />
           <NewToken keys={value.keys} />
         </>

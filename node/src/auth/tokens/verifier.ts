@@ -15,6 +15,7 @@ import {
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
+import type { Principal } from "../policies/tenants.ts";
 import { findCredential } from "../users/credentials.ts";
 import { loginKey, readLogin } from "../users/login-tokens.ts";
 import { type Login, Renewals } from "../users/renewals.ts";
@@ -128,6 +129,12 @@ function accessOf({ policies }: AuthRules, iss: string, sub: string) {
     ...confine(grantsOfPolicies(policies, claims), namespacesOfPolicies(policies, claims)),
     limits: limitsOfPolicies(policies, claims),
   };
+}
+
+/** Lists all policies and users with their grants, from which the tenants follow. */
+export function principalsOf(rules: AuthRules): readonly Principal[] {
+  const policies = rules.policies.policies.map((one) => ({ ...one, kind: "policies" as const }));
+  return policies;
 }
 
 /** Returns the keys that may verify a token. Configured keys never verify a login token. */

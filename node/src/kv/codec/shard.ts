@@ -71,6 +71,7 @@ const map = struct<ShardMap>({
   ),
   prefixes: list(text),
   balances: flag,
+  dedicated: list(struct<ShardMap["dedicated"][number]>({ shard: u8, prefix: text })),
   retainMs: u64,
   goal: or(struct<NonNullable<ShardMap["goal"]>>({ ...interval, to: u8 }), null),
   move: or(move, null),

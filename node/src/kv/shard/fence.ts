@@ -12,6 +12,7 @@ export const NO_MAP: ShardMap = {
   shards: [],
   prefixes: [],
   balances: true,
+  dedicated: [],
   retainMs: 0,
   goal: null,
   move: null,

@@ -93,6 +93,8 @@ export interface ShardMap {
   /** The hinted prefixes, sorted. The balancer keeps each directory below them together. */
   readonly prefixes: readonly string[];
   readonly balances: boolean;
+  /** The shards that hold only the keys of one prefix. The balancer ignores them. */
+  readonly dedicated: readonly { readonly shard: number; readonly prefix: string }[];
   /** How long a shard whose keys have all moved away still serves their past revisions. */
   readonly retainMs: number;
   /** A key range that an administrator wants on shard `to`. This may take several moves. */

@@ -1,20 +1,22 @@
 /**
- * Counts the keys and bytes under some prefixes, for quotas. Each prefix is scanned once, in steps.
- * Changes to keys that the scan has passed are counted immediately, so the result is exact despite
- * concurrent writes. The counts are local: nothing replicated may depend on them.
+ * Counts the keys and bytes under some prefixes, for quotas and tenants. Each prefix is scanned
+ * once, in steps. Changes to keys that the scan has passed are counted immediately, so the result
+ * is exact despite concurrent writes. A change finds its prefixes by binary search. The counts are
+ * local: nothing replicated may depend on them.
  */
 import {
   currentKey,
   type EffectSink,
   prefixEnd,
   type StoredRecord,
+  toBound,
   valueBytes,
   withValue,
 } from "../../kv/index.ts";
 import type { Engine } from "../engine.ts";
 import { currentRecords } from "./records.ts";
 
-/** The usage array has two numbers for each quota prefix: its key count and its bytes. */
+/** The usage array has two numbers for each prefix: its key count and its bytes. */
 export const USAGE_STATS = 2;
 
 interface Counted {
@@ -23,6 +25,42 @@ interface Counted {
   next: Uint8Array | null;
   keys: number;
   bytes: number;
+}
+
+/** A prefix in sorted order, with the longest other prefix that it starts with. */
+interface Sorted {
+  readonly counted: Counted;
+  readonly outer: Sorted | undefined;
+}
+
+function sortPrefixes(all: readonly Counted[]): readonly Sorted[] {
+  const sorted: Sorted[] = [];
+  for (const counted of all.toSorted((one, other) => Buffer.compare(one.prefix, other.prefix))) {
+    let outer = sorted.at(-1);
+    while (outer !== undefined && !isUnder(counted.prefix, outer.counted)) outer = outer.outer;
+    sorted.push({ counted, outer });
+  }
+  return sorted;
+}
+
+/** Returns the last prefix that doesn't sort after a key. The key's prefixes are its outer ones. */
+function findFloor(sorted: readonly Sorted[], key: Uint8Array): Sorted | undefined {
+  let low = 0;
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(key, sorted[middle]?.counted.prefix ?? key)) high = middle;
+    else low = middle + 1;
+  }
+  return low === 0 ? undefined : sorted[low - 1];
+}
+
+/** Compares in JavaScript, which is faster than `Buffer.compare` for a few bytes. */
+function isBefore(key: Uint8Array, prefix: Uint8Array): boolean {
+  for (let at = 0; at < prefix.length; at += 1) {
+    const difference = (key[at] ?? -1) - (prefix[at] ?? 0);
+    if (difference !== 0) return difference < 0;
+  }
+  return false;
 }
 
 function isUnder(key: Uint8Array, { prefix }: Counted): boolean {
@@ -43,30 +81,43 @@ function sizeOf(key: Uint8Array, record: StoredRecord): number {
 export class PrefixUsage {
   readonly #engine: Engine;
   readonly #counted: readonly Counted[];
+  readonly #sorted: readonly Sorted[];
+  /** The prefixes that the scan hasn't finished, in the given order. */
+  readonly #unread: Counted[];
 
   /** Starts counting keys and bytes per prefix. @param before a counter to take over from */
   constructor(engine: Engine, prefixes: readonly Uint8Array[], before: PrefixUsage | null = null) {
     this.#engine = engine;
-    const known = before === null ? [] : before.#counted;
+    const earlier = before === null ? [] : before.#counted;
+    const known = new Map(earlier.map((one) => [toBound(one.prefix), one]));
     this.#counted = prefixes.map((prefix) => {
-      const one = known.find((counted) => Buffer.compare(counted.prefix, prefix) === 0);
-      return one ?? { prefix, next: prefix, keys: 0, bytes: 0 };
+      const one = known.get(toBound(prefix)) ?? { prefix, next: prefix, keys: 0, bytes: 0 };
+      known.set(toBound(prefix), one);
+      return one;
     });
+    const distinct = [...new Set(this.#counted)];
+    this.#sorted = sortPrefixes(distinct);
+    this.#unread = distinct.filter(({ next }) => next !== null);
   }
 
   /** Whether the initial scan still has keys to read. */
   get isReading(): boolean {
-    return this.#counted.some(({ next }) => next !== null);
+    return this.#unread.length > 0;
   }
 
   /** The number of keys and bytes under each prefix, as consecutive pairs. */
   get stats(): Float64Array {
-    return Float64Array.from(this.#counted.flatMap(({ keys, bytes }) => [keys, bytes]));
+    const stats = new Float64Array(this.#counted.length * USAGE_STATS);
+    this.#counted.forEach(({ keys, bytes }, at) => {
+      stats[at * USAGE_STATS] = keys;
+      stats[at * USAGE_STATS + 1] = bytes;
+    });
+    return stats;
   }
 
   /** Scans the next rows. All applied changes must have been written to the engine. */
   read(rowsMax: number): void {
-    const counted = this.#counted.find(({ next }) => next !== null);
+    const [counted] = this.#unread;
     if (counted === undefined || counted.next === null) return;
     const [start, end] = [currentKey(counted.next), prefixEnd(currentKey(counted.prefix))];
     let rows = 0;
@@ -81,6 +132,7 @@ export class PrefixUsage {
       rows += 1;
     }
     counted.next = null;
+    this.#unread.shift();
   }
 
   /** Wraps a receiver of puts and deletes, so that they also update the per-prefix usage. */
@@ -125,7 +177,8 @@ export class PrefixUsage {
   }
 
   #change(key: Uint8Array, before: StoredRecord | undefined, now: StoredRecord | undefined): void {
-    for (const counted of this.#counted) {
+    for (let one = findFloor(this.#sorted, key); one !== undefined; one = one.outer) {
+      const { counted } = one;
       if (!isUnder(key, counted) || !isRead(key, counted)) continue;
       if (before !== undefined) {
         counted.keys -= 1;

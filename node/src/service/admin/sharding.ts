@@ -77,6 +77,7 @@ export class Sharding {
         phase: map.shards[number]?.phase ?? "active",
         available: !isDown,
         ...(isRolledBack && { rolledBack: true }),
+        ...dedicationOf(map, number),
         leader,
         revision: position.revision,
         ...usageIn(surveys[number] ?? { chunks: [], load: [] }, ALL_KEYS),
@@ -129,9 +130,11 @@ export class Sharding {
   }
 
   /** Starts to move a key prefix to another shard. The status lists the move until it ends. */
-  move(caller: Caller, { prefix, shard }: MoveRequest): Promise<ShardsResponse> {
-    return this.#change(caller, { action: "moveRange", about: { prefix, shard } }, ({ admin }) =>
-      admin.move(Buffer.from(prefix), shard, caller.deadlineMs),
+  move(caller: Caller, request: MoveRequest): Promise<ShardsResponse> {
+    const { prefix, shard, dedicated } = request;
+    const about = { prefix, shard, ...(dedicated && { dedicated }) };
+    return this.#change(caller, { action: "moveRange", about }, ({ admin }) =>
+      admin[dedicated ? "dedicate" : "move"](Buffer.from(prefix), shard, caller.deadlineMs),
     );
   }
 
@@ -284,4 +287,9 @@ function describeRunning({ shards, map }: Topology, move: Move): MoveStatus {
     totalBytes,
     cancelReason,
   };
+}
+
+function dedicationOf({ dedicated }: Topology["map"], shard: number): { dedicatedTo?: string } {
+  const own = dedicated.find((one) => one.shard === shard);
+  return own === undefined ? {} : { dedicatedTo: toText(own.prefix) };
 }

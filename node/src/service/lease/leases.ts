@@ -350,6 +350,12 @@ export class Leases {
     throw new ApiError("DEADLINE_EXCEEDED", "timed out while skipping other clients' leases");
   }
 
+  /** Returns a function that tells an administrator which prefix a lease's creator could write. */
+  creatorPrefixes(caller: Caller): (lease: LeaseRow) => string {
+    if (!this.#gate.allows(caller, { verb: "admin", ranges: [] })) return () => "";
+    return ({ owner }) => Buffer.from(decodeOwner(owner).writable.commonPrefix).toString();
+  }
+
   /** Whether all keys of a lease are readable. If a shard is down, a lease keeps its keys there. */
   async #isListed(replica: ReplicaPort, lease: LeaseRow, readable: PrefixSet): Promise<boolean> {
     const source = this.#keysOf(replica, (host) => readable.has(host));

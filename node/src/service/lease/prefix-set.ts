@@ -1,5 +1,5 @@
 /** A set of key prefixes, such as those that a client may write. Pure. */
-import { prefixEnd } from "../../kv/index.ts";
+import { commonPrefix, prefixEnd } from "../../kv/index.ts";
 
 /** Maximum length of an encoded prefix set. Every lease stores one. */
 export const ENCODED_CHARS_MAX = 1024;
@@ -41,6 +41,11 @@ export class PrefixSet {
       const text = [...new Set(whole.map((prefix) => prefix.slice(0, chars)))].join(SEPARATOR);
       if (text.length <= ENCODED_CHARS_MAX) return text;
     }
+  }
+
+  /** The longest prefix of all keys in the set. */
+  get commonPrefix(): Uint8Array {
+    return toBytes(commonPrefix(this.#prefixes[0] ?? "", this.#prefixes.at(-1) ?? ""));
   }
 
   /** The prefixes of the set, sorted and without overlaps. */

@@ -15,6 +15,7 @@ function makeClients(requestsInFlightMax = 1_000_000) {
     requestsInFlightMax,
     queue: new FairQueue({ nowMs: () => clock.nowMs, busyMs: () => 0 }),
     nowMs: () => clock.nowMs,
+    authorizer: { tenantOf: ({ namespace }) => namespace ?? null },
     log: { info: (fields) => lines.push(fields) },
   });
   return { clients, clock, lines };
@@ -326,4 +327,21 @@ test("a watch beyond a client's watch limit is rejected without the delay that t
   for (let i = 0; i < 2 * REJECTIONS_PER_SECOND; i += 1) {
     assert.throws(watch, ({ extras }: ApiError) => extras.delay === undefined);
   }
+});
+
+test("the requests, watches and rejections of a tenant's clients are summed", () => {
+  const { clients } = makeClients();
+  clients.followTenants(["red/"]);
+  for (const subject of ["one", "other"]) {
+    const identity = { ...identityOf(subject, { watches: 1 }), namespace: "red/" };
+    clients.enter(identity, false);
+    clients.openWatch(identity);
+    assert.throws(() => clients.openWatch(identity));
+  }
+  clients.enter(identityOf("outsider"), false);
+  clients.followTenants(["blue/", "red/"]);
+  const expected = { requests: 2, watches: 2, rejections: 2 };
+  assert.deepEqual(clients.tenantActivity().get("red/"), expected);
+  assert.deepEqual(clients.tenantActivity().get("red/"), expected, "reading changes nothing");
+  assert.equal(clients.tenantActivity().get("blue/")?.requests, 0);
 });

@@ -12,7 +12,7 @@ import {
   type LimitedClient,
 } from "@kvcluster/protocol";
 import { ApiError, type ApiErrorExtras, toApiError } from "../api-error.ts";
-import type { Identity } from "../authorization.ts";
+import type { Authorizer, Identity } from "../authorization.ts";
 import type { FairQueue, Lane } from "./fair-queue.ts";
 import { LineLimit } from "./logging-rate.ts";
 import { Rate, WAIT_MS_MIN, type Waits } from "./rate.ts";
@@ -73,16 +73,26 @@ export interface ClientUsage {
   readonly lane: Lane;
   /** When this client's last delayed rejection will be sent. Used to space rejections out. */
   rejectionsEndMs: number;
+  /** The identity of the client's latest call, and the prefix of its tenant. */
+  latest: { readonly identity: Identity; readonly tenant: string | null } | null;
   /** Totals of requests, bytes and rejections since the client was first seen. */
   requestsServed: number;
   bytesServed: number;
   rejected: number;
 }
 
+/** What the clients of one tenant have done on this node. */
+interface TenantActivity {
+  requests: number;
+  watches: number;
+  rejections: number;
+}
+
 export interface ClientsOptions {
   /** Maximum number of requests in flight for all clients together. */
   readonly requestsInFlightMax: number;
   readonly queue: FairQueue;
+  readonly authorizer: Pick<Authorizer, "tenantOf">;
   /** A monotonic clock. */
   readonly nowMs: () => number;
   readonly log: { info(fields: object, message: string): void };
@@ -95,6 +105,8 @@ export class Clients {
   readonly #known = new Map<string, ClientUsage>();
   readonly #lines = new LineLimit(LINES_MAX);
   readonly #rejected = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
+  /** The totals of each tenant, by prefix. They outlive the eviction of its clients. */
+  #tenants = new Map<string | null | undefined, TenantActivity>();
   #last: { readonly identity: Identity; readonly name: string } | null = null;
   #forgetAt = CLIENTS_MAX;
   #requests = 0;
@@ -123,6 +135,20 @@ export class Clients {
       .map(describe);
   }
 
+  /** Sets the prefixes of the tenants whose activity is counted. */
+  followTenants(prefixes: readonly string[]): void {
+    const activityOf = (prefix: string): TenantActivity =>
+      this.#tenants.get(prefix) ?? { requests: 0, watches: 0, rejections: 0 };
+    this.#tenants = new Map(prefixes.map((prefix) => [prefix, activityOf(prefix)]));
+  }
+
+  /** Returns the activity of each tenant, by prefix. */
+  tenantActivity(): Pick<ReadonlyMap<string, Readonly<TenantActivity>>, "get"> {
+    for (const tenant of this.#tenants.values()) tenant.watches = 0;
+    for (const client of this.#known.values()) this.#countTenant(client, "watches", client.watches);
+    return this.#tenants;
+  }
+
   /**
    * Admits a call. A rejected call doesn't count against the limits.
    * @param isInFlight whether the call takes a request slot until it ends
@@ -142,6 +168,7 @@ export class Clients {
     if (waitMs >= WAIT_MS_MIN) throw this.#rejection(client, "requestsPerSecond", waitMs);
     client.requestRate.add(1);
     client.requestsServed += 1;
+    this.#countTenant(client, "requests", 1);
     client.calls += 1;
     if (isInFlight) this.#countInFlight(client, 1);
     return client;
@@ -162,6 +189,7 @@ export class Clients {
   /** Counts a request on an open stream. Returns a promise to await if over the rate limit. */
   paceRequest(client: ClientUsage, waits: Waits): Promise<void> | undefined {
     client.requestsServed += 1;
+    this.#countTenant(client, "requests", 1);
     return client.requestRate.take(1, waits);
   }
 
@@ -254,15 +282,22 @@ export class Clients {
     client.leasesCheckedFrom = Math.max(LEASES_CHECKED_MIN, 2 * client.leases.size);
   }
 
+  #countTenant({ latest }: ClientUsage, field: keyof TenantActivity, amount: number): void {
+    const tenant = this.#tenants.get(latest?.tenant);
+    if (tenant !== undefined) tenant[field] += amount;
+  }
+
   #countInFlight(client: ClientUsage, change: 1 | -1): void {
     client.requests += change;
     this.#requests += change;
   }
 
   /** Limits a client's share of all requests in flight. @throws ApiError OVERLOADED */
-  #checkShare({ requests }: ClientUsage): void {
+  #checkShare(client: ClientUsage): void {
+    const { requests } = client;
     const { requestsInFlightMax } = this.#options;
     if (requests < REQUESTS_PER_FREE_SLOT * (requestsInFlightMax - this.#requests)) return;
+    this.#countTenant(client, "rejections", 1);
     const own = `this client has ${requests} of ${this.#requests} requests in flight`;
     const why = `limits.requestsInFlightMax is ${requestsInFlightMax}, and the rest is for others`;
     throw new ApiError("OVERLOADED", `${own}; ${why}`);
@@ -271,6 +306,7 @@ export class Clients {
   #rejection(client: ClientUsage, name: ClientLimitName, waitMs?: number): ApiError {
     this.#rejected.set(name, (this.#rejected.get(name) ?? 0) + 1);
     client.rejected += 1;
+    this.#countTenant(client, "rejections", 1);
     const { subject, issuer } = client.identity;
     const suppressed = this.#lines.admit(this.#options.nowMs());
     if (suppressed !== null) {
@@ -306,6 +342,9 @@ export class Clients {
     const { name } = this.#last;
     const client = this.#known.get(name) ?? this.#add(name, identity);
     if (client.limits !== limits) setLimits(client, limits);
+    if (client.latest?.identity !== identity) {
+      client.latest = { identity, tenant: this.#options.authorizer.tenantOf(identity) };
+    }
     return client;
   }
 
@@ -319,7 +358,7 @@ export class Clients {
       ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: LEASES_CHECKED_MIN },
       ...{ requestRate: rate(), byteRate: rate(), smallMessageRate: rate() },
       ...{ lane: queue.createLane(), rejectionsEndMs: 0 },
-      ...{ requestsServed: 0, bytesServed: 0, rejected: 0 },
+      ...{ requestsServed: 0, bytesServed: 0, rejected: 0, latest: null },
     };
     this.#known.set(name, client);
     return client;

@@ -14,6 +14,7 @@ import { subtract } from "../../kv/shard/intervals.ts";
 import {
   type BalanceFacts,
   drain,
+  evict,
   fill,
   findHotspots,
   MOVE_BYTES_MAX,
@@ -31,6 +32,7 @@ class World {
   readonly owned: (readonly Tenure[])[];
   readonly partitions: readonly { key: string; bytes: number; perSecond: number }[];
   draining = -1;
+  dedicated: BalanceFacts["map"]["dedicated"] = [];
   filling: number[] = [];
   freeBytes = 2 ** 40;
 
@@ -63,7 +65,7 @@ class World {
       return this.filling.includes(at) ? "filling" : "active";
     };
     const shards = this.owned.map((_, at) => ({ clusterId: "", members: [], phase: phaseOf(at) }));
-    const map = { shards, prefixes: [""], goal: null };
+    const map = { shards, prefixes: [""], goal: null, dedicated: this.dedicated };
     return { map, surveys: shards.map((_, at) => this.survey(at)), nowMs: 1 };
   }
 
@@ -201,4 +203,22 @@ test("the balancer quickly finds that no move is allowed, without stalling shard
   const before = process.threadCpuUsage();
   assert.equal(rebalance(facts), null);
   assert.ok(process.threadCpuUsage(before).user < 1_000_000);
+});
+
+test("a dedicated shard loses its other keys, and then neither gives nor gets any", () => {
+  for (const size of [1, 5000]) {
+    const world = new World(3, [...uniform(10, 100, 10), [size, size], ...uniform(10, 100, 10)]);
+    [world.owned[0], world.owned[1]] = [[], [{ ...ALL_KEYS, ...SETTLED }]];
+    world.dedicated = [{ shard: 1, prefix: "100010/" }];
+    const own = { ...prefixInterval("100010/"), ...SETTLED };
+    for (let move = evict(world.facts); move !== null; move = evict(world.facts)) {
+      world.owned[1] = subtract(world.owned[1] ?? [], move);
+      world.owned[move.to] = [...(world.owned[move.to] ?? []), { ...move, ...SETTLED }];
+    }
+    assert.deepEqual(world.owned[1], [own]);
+    for (const shard of [0, 1, 2]) {
+      const moves = [fill(world.facts, world.survey(shard)), rebalance(world.facts)];
+      assert.ok(moves.every((move) => move?.from !== 1 && move?.to !== 1));
+    }
+  }
 });

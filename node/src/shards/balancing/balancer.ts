@@ -7,12 +7,15 @@
  */
 import {
   ALL_KEYS,
+  byStart,
   clip,
   covers,
   hull,
   type Interval,
   type Move,
+  prefixInterval,
   type ShardMap,
+  subtract,
 } from "../../kv/index.ts";
 import { loadIn, type Survey, sizeIn } from "./survey.ts";
 
@@ -32,7 +35,7 @@ export type Proposal = Omit<Move, "id" | "startedAtMs">;
 type Metric = keyof typeof SIGNIFICANT;
 
 export interface BalanceFacts {
-  readonly map: Pick<ShardMap, "shards" | "prefixes" | "goal">;
+  readonly map: Pick<ShardMap, "shards" | "prefixes" | "goal" | "dedicated">;
   /** The size and load of each shard, indexed by shard number. */
   readonly surveys: readonly Survey[];
   readonly nowMs: number;
@@ -46,9 +49,15 @@ function measure(metric: Metric, shard: Survey, interval: Interval = ALL_KEYS): 
   return metric === "bytes" ? sizeIn(shard, interval).bytes : loadIn(shard, interval);
 }
 
-/** Returns the shards that aren't being removed, the least loaded first. */
+function isDedicated(map: BalanceFacts["map"], shard: number): boolean {
+  return map.dedicated.some((one) => one.shard === shard);
+}
+
+/** Returns the shards that aren't being removed or dedicated, the least loaded first. */
 function ranked({ map, surveys }: BalanceFacts, metric: Metric): readonly Survey[] {
-  const staying = surveys.filter(({ shard }) => map.shards[shard]?.phase !== "draining");
+  const staying = surveys.filter(
+    ({ shard }) => map.shards[shard]?.phase !== "draining" && !isDedicated(map, shard),
+  );
   return staying.sort((one, other) => measure(metric, one) - measure(metric, other));
 }
 
@@ -99,7 +108,24 @@ export function drain(facts: BalanceFacts): Proposal | null {
     ({ shard, owned }) => map.shards[shard]?.phase === "draining" && owned.length > 0,
   );
   const whole = source && firstRange(source, ALL_KEYS);
-  if (!whole) return null;
+  return whole ? moveOff(facts, source, whole) : null;
+}
+
+/** Picks the next range of other keys to move off a dedicated shard. Null if none can move. */
+export function evict(facts: BalanceFacts): Proposal | null {
+  for (const { shard, prefix } of facts.map.dedicated) {
+    const source = facts.surveys[shard];
+    if (source === undefined) continue;
+    const owned = subtract(source.owned, prefixInterval(prefix)).toSorted(byStart);
+    const whole = firstRange({ ...source, owned }, ALL_KEYS);
+    const move = whole && moveOff(facts, source, whole);
+    if (move !== null) return move;
+  }
+  return null;
+}
+
+/** Proposes to move the start of a range to the smallest shard that has space for it. */
+function moveOff(facts: BalanceFacts, source: Survey, whole: Interval): Proposal | null {
   for (const target of ranked(facts, "bytes")) {
     const bytesMax = Math.min(MOVE_BYTES_MAX, target.freeBytes / DISK_FACTOR / 2);
     let bytes = 0;
@@ -119,6 +145,7 @@ export function drain(facts: BalanceFacts): Proposal | null {
 
 /** Returns the next move of keys into a new shard, or null if it has its share of the data. */
 export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
+  if (isDedicated(facts.map, target.shard)) return null;
   const isShort = measure("bytes", target) < FILLED * meanOf(facts, "bytes");
   for (const source of isShort ? ranked(facts, "bytes").toReversed() : []) {
     const offer = offerOf(facts, { metric: "bytes", source, isFill: true });
@@ -127,7 +154,9 @@ export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
   }
   // Give a key range to a shard that owns none, even if it lost its ranges to newer shards.
   const older = facts.surveys.filter(({ shard }) => facts.map.shards[shard]?.phase === "active");
-  const empty = [target, ...older].find(({ owned }) => owned.length === 0);
+  const empty = [target, ...older].find(
+    ({ shard, owned }) => owned.length === 0 && !isDedicated(facts.map, shard),
+  );
   return empty === undefined ? null : presplit(facts, empty);
 }
 
@@ -140,7 +169,8 @@ function presplit({ map, surveys }: BalanceFacts, target: Survey): Proposal | nu
     start: `${prefix}${letter(target.shard)}`,
     end: `${prefix}${letter(target.shard + 1)}`,
   };
-  const move = gather(surveys, share, { to: target.shard, reason: "fill" });
+  const shared = surveys.filter(({ shard }) => !isDedicated(map, shard));
+  const move = gather(shared, share, { to: target.shard, reason: "fill" });
   const isCheap =
     move !== null && move.size.bytes < SIGNIFICANT.bytes && hasSpaceFor(target, move.size.bytes);
   return isCheap ? move : null;

@@ -10,11 +10,13 @@ import {
   ledgerOf,
   type Move,
   owns,
+  prefixInterval,
   type ShardMap,
   type ShardMember,
+  subtract,
 } from "../../kv/index.ts";
 import { tolerate } from "../../replica/index.ts";
-import { CANCELED_BY_ADMIN } from "../admin.ts";
+import { CANCELED_BY_ADMIN, withoutGoal } from "../admin.ts";
 import type { ShardsOptions } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
@@ -22,6 +24,7 @@ import { BACKGROUND_MS } from "../tasks.ts";
 import {
   type BalanceFacts,
   drain,
+  evict,
   fill,
   findHotspots,
   gather,
@@ -44,6 +47,14 @@ type Change = Partial<ShardMap> | null;
 export function isSettled(map: ShardMap): boolean {
   const isActive = map.shards.every(({ phase }) => phase === "active");
   return isActive && map.move === null && map.goal === null;
+}
+
+function hasOtherKeys(
+  shards: readonly ShardClient[],
+  { shard, prefix }: ShardMap["dedicated"][number],
+): boolean {
+  const client = shards[shard];
+  return client !== undefined && subtract(stateOf(client).owned, prefixInterval(prefix)).length > 0;
 }
 
 function hasFormerHome(shard: ShardClient, home: ShardClient): boolean {
@@ -124,7 +135,10 @@ export class Coordinator {
     this.#movedAtMs = this.#options.runtime.monotonicMs();
     if (outcome === "finished") return { ...ended, last: { move, cancelReason: "" } };
     const last = { move, cancelReason: map.cancelReason };
-    if (move.reason === "manual") return { ...ended, last, goal: laterGoal(map, move) };
+    if (move.reason === "manual") {
+      const goal = laterGoal(map, move);
+      return { ...ended, last, goal, dedicated: goal === null ? withoutGoal(map) : map.dedicated };
+    }
     this.#pausedUntilMs = this.#movedAtMs + BACKOFF_MS;
     return { ...ended, last };
   }
@@ -153,7 +167,8 @@ export class Coordinator {
     const topology = this.#topology;
     const { shards } = topology;
     const nowMs = runtime.monotonicMs();
-    const isDue = nowMs - this.#surveyed.atMs >= SURVEY_MS[isSettled(map) ? "idle" : "busy"];
+    const isIdle = isSettled(map) && !map.dedicated.some((one) => hasOtherKeys(shards, one));
+    const isDue = nowMs - this.#surveyed.atMs >= SURVEY_MS[isIdle ? "idle" : "busy"];
     if (
       isSettled(map)
         ? !(isDue && topology.isSharded)
@@ -192,6 +207,8 @@ export class Coordinator {
     if (map.shards.at(-1)?.phase === "draining") {
       return this.#start(map, drain(facts)) ?? (await this.#removeDrained(map));
     }
+    const eviction = evict(facts);
+    if (eviction !== null) return this.#start(map, eviction);
     const filling = surveys.findLast(({ shard }) => map.shards[shard]?.phase === "filling");
     if (filling !== undefined) {
       const shards = map.shards.map((one, at) =>

@@ -19,6 +19,7 @@ const map: ShardMap = {
   shards: ["0", "1", "2"].map((clusterId) => ({ clusterId, members: [], phase: "active" })),
   prefixes: [""],
   balances: false,
+  dedicated: [],
   retainMs: 0,
   goal: null,
   move,

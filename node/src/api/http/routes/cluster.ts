@@ -7,6 +7,7 @@ import {
   clusterHistorySchema,
   clusterSecuritySchema,
   clusterStatusSchema,
+  clusterTenantsSchema,
   clusterWatchesSchema,
   joinBodySchema,
   leaderResponseSchema,
@@ -288,6 +289,19 @@ export const clusterRoutes: readonly Route[] = [
       response: { 200: clusterSecuritySchema },
     },
     handler: respondToSecurity,
+  }),
+  shardRoute({
+    method: "GET",
+    url: "/v1/cluster/tenants",
+    access: "admin",
+    mutates: false,
+    schema: {
+      summary: "List the tenants, and what each uses on each member",
+      querystring: ownParameters,
+      response: { 200: clusterTenantsSchema },
+    },
+    handler: async ({ caller, service, query }) =>
+      jsonResponse(await service.tenants.report(caller, scopeOf(query))),
   }),
   shardRoute({
     method: "GET",

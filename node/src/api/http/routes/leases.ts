@@ -52,7 +52,11 @@ async function respondToList({
   const { from } = query;
   const first = from === undefined ? 1n : leaseFromText(from, "parameter from");
   const found = await service.leases.list(caller, first, PAGE_MAX + 1);
-  const leases = found.slice(0, PAGE_MAX).map(({ id, ttlMs }) => ({ id: String(id), ttlMs }));
+  const prefixOf = service.leases.creatorPrefixes(caller);
+  const leases = found.slice(0, PAGE_MAX).map((lease) => {
+    const creatorPrefix = prefixOf(lease);
+    return { id: String(lease.id), ttlMs: lease.ttlMs, ...(creatorPrefix && { creatorPrefix }) };
+  });
   const next = found[PAGE_MAX];
   return jsonResponse(next === undefined ? { leases } : { leases, next: String(next.id) });
 }

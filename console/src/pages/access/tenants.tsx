@@ -1,0 +1,77 @@
+/** Shows what each tenant uses, summed over all members and shards. */
+import { sumTenants, type TenantTotals } from "@kvcluster/client/health";
+import type { ClusterTenants, ShardsResponse } from "@kvcluster/protocol";
+import type { JSX } from "preact";
+import { usePolled } from "../../api/polled.ts";
+import { fetchJson } from "../../api/request.ts";
+import { formatBytes, formatCount } from "../../components/formats.ts";
+
+const REFRESH_MS = 10_000;
+
+const columns = [
+  ["Keys", "keys", formatCount],
+  ["Size", "bytes", formatBytes],
+  ["Requests", "requests", formatCount],
+  ["Watches", "watches", formatCount],
+  ["Rejections", "rejections", formatCount],
+] as const;
+
+interface Totals {
+  readonly tenants: readonly TenantTotals[];
+  readonly isComplete: boolean;
+}
+
+async function fetchTotals(path: string, options: Parameters<typeof fetchJson>[1]) {
+  const first = await fetchJson<ClusterTenants>(`${path}?shard=0`, options);
+  if (first.tenants.length === 0) return { tenants: [], isComplete: true };
+  const { shards } = await fetchJson<ShardsResponse>("/v1/shards", options);
+  const others = shards.slice(1).filter(({ available }) => available);
+  const rest = others.map(({ number }) =>
+    fetchJson<ClusterTenants>(`${path}?shard=${number}`, options),
+  );
+  const reports = [first, ...(await Promise.all(rest))];
+  const isComplete =
+    reports.length === shards.length && reports.every(({ silent }) => silent.length === 0);
+  return { tenants: sumTenants(reports), isComplete };
+}
+
+export function Tenants(): JSX.Element | null {
+  const { value, error } = usePolled<Totals>("/v1/cluster/tenants", REFRESH_MS, fetchTotals);
+  if (value === null || value.tenants.length === 0) return null;
+  return (
+    <section class="rules">
+      <div class="head">
+        <h2>Tenants</h2>
+        <span class="dim">
+          {value.isComplete && error === null
+            ? "requests and rejections count from each node’s start"
+            : "some nodes aren’t responding, so these numbers may be too low"}
+        </span>
+      </div>
+      <table class="list">
+        <thead>
+          <tr>
+            <th scope="col">Tenant</th>
+            {columns.map(([title]) => (
+              <th key={title} scope="col">
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {value.tenants.map(({ name, prefix, usage }) => (
+            <tr key={prefix}>
+              <td title={prefix}>{name}</td>
+              {columns.map(([title, unit, format]) => (
+                <td key={title} data-l={title}>
+                  {usage === null ? "–" : format(usage[unit])}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}
