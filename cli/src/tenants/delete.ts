@@ -18,14 +18,15 @@ function ignoreMissing(error: unknown): null {
 }
 
 /** Deletes the tenant's users, and those of their roles that nobody else has. */
-export async function deleteUsers({ admin }: KVStoreClient, names: readonly string[]) {
+export async function deleteUsers({ admin }: KVStoreClient, names: readonly string[]): Promise<void> {
   if (names.length === 0) return;
   const users = await admin.users();
   const rolesOf = (isOwn: boolean): ReadonlySet<string> =>
     new Set(users.flatMap(({ name, roles }) => (names.includes(name) === isOwn ? roles : [])));
   for (const name of names) await admin.deleteUser(name).catch(ignoreMissing);
-  for (const role of rolesOf(true).difference(rolesOf(false))) {
-    if (role !== ROOT_ROLE) await admin.deleteRole(role).catch(ignoreMissing);
+  const shared = rolesOf(false);
+  for (const role of rolesOf(true)) {
+    if (role !== ROOT_ROLE && !shared.has(role)) await admin.deleteRole(role).catch(ignoreMissing);
   }
 }
 
@@ -33,9 +34,12 @@ export async function deleteUsers({ admin }: KVStoreClient, names: readonly stri
 export async function* deleteKeys(client: KVStoreClient, range: KeyBounds): AsyncGenerator<number> {
   let { start } = range;
   for (let limit = KEYS_PER_DELETE; Buffer.compare(start, range.end) < 0; ) {
-    const keys = await Array.fromAsync(client.list({ ...range, start, limit, keysOnly: true }));
+    const keys: Uint8Array[] = [];
+    for await (const { key } of client.list({ ...range, start, limit, keysOnly: true })) {
+      keys.push(key);
+    }
     const last = keys[limit - 1];
-    const end = last === undefined ? range.end : Buffer.concat([last.key, Buffer.of(0)]);
+    const end = last === undefined ? range.end : Buffer.concat([last, Buffer.of(0)]);
     try {
       yield (await client.deleteRange({ start, end })).deleted;
       start = end;

@@ -135,7 +135,6 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     sealer: encryption,
     history,
     usage,
-    observer: usage,
     peers: node.peers,
     shards: node.shards,
     backup: (action, deadlineMs) => node.backup(action, deadlineMs),
@@ -158,10 +157,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     backup: () => node.backupStats(),
   });
   metrics = made;
-  const keeping = setInterval(() => {
-    made.keepHistory(Date.now());
-    service.tenants.refresh();
-  }, HISTORY_TICK_MS).unref();
+  const keeping = setInterval(() => tick(made, service), HISTORY_TICK_MS).unref();
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
@@ -173,6 +169,11 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
       clearInterval(keeping);
     },
   };
+}
+
+function tick(metrics: Metrics, { tenants }: Service): void {
+  metrics.keepHistory(Date.now());
+  tenants.refresh();
 }
 
 function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog | null> {
