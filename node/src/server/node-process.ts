@@ -160,6 +160,8 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   const keeping = setInterval(() => tick(made, service), HISTORY_TICK_MS).unref();
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
+  service.userSync.start();
+  service.logins.start();
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
   return {
     httpAddress: servers.httpAddress,
@@ -256,6 +258,7 @@ async function serveReason(
 async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await Promise.all([api.close(), etcd?.close()]);
   api.options.service.logins.stop();
+  api.options.service.userSync.stop();
   await metrics.close();
 }
 
@@ -331,7 +334,7 @@ function makeService(
     peers,
     shards,
     backup,
-    ...(usage === undefined ? {} : { usage }),
+    ...(usage === undefined ? {} : { usage, observer: usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });
 }
@@ -347,7 +350,6 @@ async function startServers(
   { config, log }: NodeProcessSetup,
   { service, auth, metrics }: ServerParts,
 ): Promise<Servers & { readonly httpAddress: string }> {
-  service.logins.start();
   const { certificate } = auth;
   const api = createHttpServer({ service, config, metrics, logger: log, certificate });
   const { host, port } = listenAddress(config.listen.metrics);

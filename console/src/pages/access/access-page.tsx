@@ -20,6 +20,7 @@ import { QuestionForm } from "./question-form.tsx";
 import { Quotas } from "./quotas.tsx";
 import { GrantList, Keys, Policies } from "./rules.tsx";
 import { Tenants } from "./tenants.tsx";
+import { UsersAndRoles } from "./users.tsx";
 
 const REFRESH_MS = 10_000;
 
@@ -56,6 +57,7 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
       <QuestionForm question={question} />
       {value === null || isOther ? null : (
         <>
+          {valuePath.includes("?") ? null : <UsersAndRoles />}
           <Policies policies={value.policies} />
           {valuePath.includes("?") ? null : <Quotas quotas={value.quotas} />}
           {valuePath.includes("?") ? null : <Tenants />}

@@ -5,6 +5,7 @@
 import { isUtf8 } from "node:buffer";
 import { prefixEnd, type Tenant } from "@kvcluster/protocol";
 import type { Confinement } from "./namespaces.ts";
+import type { CompiledPolicy } from "./policies.ts";
 
 /** A user or a policy, with its grants. */
 export interface Principal extends Pick<Confinement, "grants"> {
@@ -26,6 +27,23 @@ export function tenantPrefixOf({
     (grant) => Buffer.compare(grant.start, start) === 0 && Buffer.compare(grant.end, end) === 0,
   );
   return isOnePrefix ? Buffer.from(start).toString() : null;
+}
+
+/** Returns a function that finds the policies that may match a subject, without trying all. */
+export function indexBySubject(
+  policies: readonly CompiledPolicy[],
+  issuers: readonly string[],
+): (subject: string) => readonly CompiledPolicy[] {
+  const entries = policies
+    .filter(({ match }) => [match["iss"] ?? []].flat().some((one) => issuers.includes(one)))
+    .flatMap((policy) => {
+      const subjects = [policy.match["sub"] ?? "*"].flat();
+      const keys = subjects.some((one) => one.endsWith("*")) ? [null] : subjects;
+      return keys.map((subject) => ({ subject, policy }));
+    });
+  const index = Map.groupBy(entries, ({ subject }) => subject);
+  return (subject) =>
+    [...(index.get(null) ?? []), ...(index.get(subject) ?? [])].map(({ policy }) => policy);
 }
 
 function isOwner({ namespace, grants }: Principal): boolean {
