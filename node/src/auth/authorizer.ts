@@ -10,7 +10,8 @@ import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
 import { allowsEverything, allowsKey, allowsRange, isPrefixGrant, toGrant } from "./policies/grants.ts";
 import { relativeRange } from "./policies/namespaces.ts";
-import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
+import { findTenants, tenantPrefixOf } from "./policies/tenants.ts";
+import { principalsOf, type VerifiedIdentity, type Verifier } from "./tokens/verifier.ts";
 import { Users } from "./users/credentials.ts";
 import type { LogIn } from "./users/login.ts";
 
@@ -147,6 +148,8 @@ export function createTokenAuthorizer(options: {
     },
     allows: (identity, permission) => findMissing(identity, permission) === null,
     rules: (filter) => effectiveRules(verifier.rules, filter),
+    tenants: () => findTenants(principalsOf(verifier.rules)),
+    tenantOf: tenantPrefixOf,
     accessOf(identity) {
       const { login, grants } = identity;
       const notAfterMs =

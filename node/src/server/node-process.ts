@@ -150,13 +150,14 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     watches: () => service.watches.stats(),
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
+    tenants: () => service.tenants.usage(),
     audit: () => audit?.stats() ?? null,
     shard: config.sharding.shard,
     sharding: () => shardingStats(node.shards.current()),
     backup: () => node.backupStats(),
   });
   metrics = made;
-  const keeping = setInterval(() => made.keepHistory(Date.now()), HISTORY_TICK_MS).unref();
+  const keeping = setInterval(() => tick(made, service), HISTORY_TICK_MS).unref();
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
   service.userSync.start();
@@ -170,6 +171,11 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
       clearInterval(keeping);
     },
   };
+}
+
+function tick(metrics: Metrics, { tenants }: Service): void {
+  metrics.keepHistory(Date.now());
+  tenants.refresh();
 }
 
 function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog | null> {
@@ -240,6 +246,7 @@ async function serveReason(
     watches: () => service.watches.stats(),
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
+    tenants: () => service.tenants.usage(),
     audit: () => audit?.stats() ?? null,
     shard: setup.config.sharding.shard,
     sharding: () => null,
@@ -327,7 +334,7 @@ function makeService(
     peers,
     shards,
     backup,
-    ...(usage === undefined ? {} : { usage }),
+    ...(usage === undefined ? {} : { usage, observer: usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });
 }

@@ -15,6 +15,7 @@ import {
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
+import { indexBySubject, type Principal } from "../policies/tenants.ts";
 import { findCredential, type Users } from "../users/credentials.ts";
 import { loginKey, readLogin } from "../users/login-tokens.ts";
 import { type Login, Renewals } from "../users/renewals.ts";
@@ -136,6 +137,17 @@ function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
     limits: limitsOfPolicies(policies, claims),
     ...(user && { user: sub }),
   };
+}
+
+/** Lists all policies and users with their grants, from which the tenants follow. */
+export function principalsOf(rules: AuthRules): readonly Principal[] {
+  const { policies } = rules.policies;
+  const candidatesFor = indexBySubject(policies, [USER_ISSUER, CERTIFICATE_ISSUER]);
+  const users = (rules.users?.names ?? []).map((name): Principal => {
+    const own = { ...rules, policies: { ...rules.policies, policies: candidatesFor(name) } };
+    return { ...accessOf(own, CERTIFICATE_ISSUER, name), kind: "users", name };
+  });
+  return [...users, ...policies.map((one): Principal => ({ ...one, kind: "policies" }))];
 }
 
 /** Returns the keys that may verify a token. Configured keys never verify a login token. */
