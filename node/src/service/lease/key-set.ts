@@ -70,6 +70,14 @@ export class KeySet {
     return text;
   }
 
+  /** The longest prefix that all keys in the set have. */
+  get sharedPrefix(): Uint8Array {
+    const end = this.intervals.at(-1)?.end ?? "";
+    let prefix = this.intervals[0]?.start ?? "";
+    while (prefixInterval(prefix).end < end) prefix = prefix.slice(0, -1);
+    return fromBound(prefix);
+  }
+
   get hasAllKeys(): boolean {
     return this.intervals[0]?.start === "" && this.intervals[0].end === LAST;
   }
