@@ -17,8 +17,10 @@ import {
   addCheckCommand,
   addCopyEtcdCommand,
   addPeerCertsCommand,
+  addRolesCommands,
   addShardsCommands,
   addShellCommand,
+  addTenantsCommands,
   addUsersCommands,
 } from "./commands/lazy.ts";
 import { addLeaseCommands } from "./commands/lease.ts";
@@ -96,7 +98,6 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   withOutput(program, streams, isJson);
   addStoreCommands(program, streams);
   addTokenCommand(program, streams);
-  addUsersCommands(program, streams);
   addPeerCertsCommand(program, streams);
   addLoginCommands(program, streams);
   addSnapshotCommands(program, streams);
@@ -120,11 +121,14 @@ export function addStoreCommands(program: Command, streams: CliStreams): void {
   addLeaseCommands(program, streams);
   addClusterCommands(program, streams);
   addShardsCommands(program, streams);
+  addTenantsCommands(program, streams);
   addCheckCommand(program, streams);
   addEncryptionCommands(program, streams);
   addTopCommand(program, streams);
   addBenchCommand(program, streams);
   addCanICommand(program, streams);
+  addUsersCommands(program, streams);
+  addRolesCommands(program, streams);
   addShellCommand(program, streams, { create: createProgram, run: runProgram });
 }
 

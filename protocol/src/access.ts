@@ -2,10 +2,10 @@
  * Authorization: verbs on key prefixes, granted by a token's `kv` claim or by the policies file.
  * Anything that isn't granted is denied.
  */
+import { rangeFields } from "./transaction.ts";
 import Type from "typebox";
 import { count, strict, text } from "./fields.ts";
 import { type DocumentOf, type JsonSchema, jsonObject } from "./schema.ts";
-import { userSchema } from "./users.ts";
 
 /**
  * What a grant allows. `read`: get, list. `write`: put, delete, batch, range delete. `admin`:
@@ -34,6 +34,21 @@ const grant = jsonObject(
 export type KvClaim = DocumentOf<typeof kvClaimSchema>;
 export const kvClaimSchema: JsonSchema<readonly Grant[]> = Type.Unsafe(
   Type.Array(grant, { maxItems: 64 }),
+);
+
+/** Maximum size of a namespace in bytes. */
+export const NAMESPACE_BYTES_MAX = 128;
+
+/** The claim of a token that holds its namespace. Like `kv`, it needs a trusted signing key. */
+export const NAMESPACE_CLAIM = "kv_namespace";
+
+/** A key prefix that a client sees as the whole store. */
+export const namespaceSchema: JsonSchema<string> = Type.Unsafe(
+  Type.String({
+    minLength: 1,
+    maxLength: NAMESPACE_BYTES_MAX,
+    description: "A key prefix that the client sees as the whole store. Grants are relative to it",
+  }),
 );
 
 /** The limits that a policy can set for a client. */
@@ -94,6 +109,7 @@ const policy = jsonObject(
       description: "The policy's name, for logs and error messages. It's unique in its file",
     }),
     match: claimsSchema,
+    namespace: Type.Optional(namespaceSchema),
     grants: Type.Array(grant, { maxItems: 256 }),
     limits: Type.Optional(
       Type.Object(limitFields, {
@@ -125,7 +141,6 @@ export type PolicyFile = DocumentOf<typeof policyFileSchema>;
 export const policyFileSchema = jsonObject(
   {
     policies: Type.Array(policy, { maxItems: 4096 }),
-    users: Type.Optional(Type.Array(userSchema, { maxItems: 1024 })),
     quotas: Type.Optional(Type.Array(quota, { maxItems: 64 })),
   },
   { title: "PolicyFile", ...strict },
@@ -138,9 +153,15 @@ export const accessResponseSchema = jsonObject(
     subject: text("The token's `sub` claim, or empty if it has none"),
     issuer: Type.String(),
     expiresAt: Type.String({ format: "date-time", description: "When the token expires" }),
+    namespace: Type.Optional(namespaceSchema),
     grants: Type.Array(grant, {
-      description: "The token's own grants and those of matching policies",
+      description: "The token's own grants, and those of matching policies and of roles",
     }),
+    ranges: Type.Optional(
+      Type.Array(jsonObject({ ...rangeFields, verbs: Type.Array(Type.Enum(verbs)) }), {
+        description: "What roles allow on keys and ranges that `grants` can't express",
+      }),
+    ),
     limits: Type.Optional(clientLimitsSchema),
   },
   { title: "AccessResponse" },
@@ -163,6 +184,7 @@ export type PolicyInForce = DocumentOf<typeof policyInForce>;
 const policyInForce = jsonObject({
   name: Type.String(),
   match: claimsSchema,
+  namespace: Type.Optional(namespaceSchema),
   grants: Type.Array(grant),
   limits: Type.Optional(clientLimitsSchema),
   warning: Type.Optional(text("Set if the policy can't match any token. Explains why")),

@@ -14,6 +14,9 @@ export {
   type KeyInForce,
   type KvClaim,
   kvClaimSchema,
+  NAMESPACE_BYTES_MAX,
+  NAMESPACE_CLAIM,
+  namespaceSchema,
   POLICY_FILE_BYTES_MAX,
   type Policy,
   type PolicyFile,
@@ -214,6 +217,14 @@ export {
   type ValueEncryption,
 } from "./status.ts";
 export {
+  type ClusterTenants,
+  clusterTenantsSchema,
+  MEASURED_TENANTS_MAX,
+  type Tenant,
+  type TenantUsage,
+  tenantReportSchema,
+} from "./tenants.ts";
+export {
   type ComparisonOperator,
   type JsonRange,
   type TransactionComparison,
@@ -226,16 +237,31 @@ export {
   transactionResponseSchema,
 } from "./transaction.ts";
 export {
+  AUTH_NAME_PATTERN,
   type LoginRequest,
   type LoginResponse,
   loginRequestSchema,
   loginResponseSchema,
   PASSWORD_HASH_PATTERN,
+  PASSWORD_ID_CHARS,
+  type Permission,
   passwordHashFormat,
+  ROOT_ROLE,
+  type RoleInfo,
+  type RoleList,
+  type RoleRequest,
+  roleInfoSchema,
+  roleListSchema,
+  roleRequestSchema,
   USER_ISSUER,
   USER_NAME_PATTERN,
   USER_PASSWORDS_MAX,
-  type User,
+  type UserInfo,
+  type UserList,
+  type UserRequest,
+  userInfoSchema,
+  userListSchema,
+  userRequestSchema,
 } from "./users.ts";
 export { type WatchedChange, type WatchedRevision, watchedRevisionSchema } from "./watch.ts";
 export {

@@ -14,11 +14,13 @@ import {
   type ClusterHistory,
   type ClusterSecurity,
   type ClusterStatus,
+  type ClusterTenants,
   type CompactResponse,
   changeResponseSchema,
   clusterHistorySchema,
   clusterSecuritySchema,
   clusterStatusSchema,
+  clusterTenantsSchema,
   compactResponseSchema,
   type DeleteResponse,
   deleteResponseSchema,
@@ -48,12 +50,20 @@ import {
   parseEtag,
   putResponseSchema,
   type Readiness,
+  type RoleInfo,
+  type RoleList,
   readinessSchema,
+  roleInfoSchema,
+  roleListSchema,
   type ShardsResponse,
   type StateHash,
   shardsResponseSchema,
   stateHashSchema,
   transactionResponseSchema,
+  type UserInfo,
+  type UserList,
+  userInfoSchema,
+  userListSchema,
   type WatchedRevision,
   watchedRevisionSchema,
 } from "@kvcluster/protocol";
@@ -161,7 +171,15 @@ export const decodeBackupStatus: Decode<BackupStatus> = documentOf(
   "BackupStatus",
 );
 export const decodeShards: Decode<ShardsResponse> = documentOf(shardsResponseSchema, "shards");
+export const decodeUser: Decode<UserInfo> = documentOf(userInfoSchema, "UserInfo");
+export const decodeUsers: Decode<UserList> = documentOf(userListSchema, "UserList");
+export const decodeRole: Decode<RoleInfo> = documentOf(roleInfoSchema, "RoleInfo");
+export const decodeRoles: Decode<RoleList> = documentOf(roleListSchema, "RoleList");
 export const decodeKeyLocation: Decode<KeyLocation> = documentOf(keyLocationSchema, "KeyLocation");
+export const decodeClusterTenants: Decode<ClusterTenants> = documentOf(
+  clusterTenantsSchema,
+  "ClusterTenants",
+);
 export const decodeClusterSecurity: Decode<ClusterSecurity> = documentOf(
   clusterSecuritySchema,
   "ClusterSecurity",

@@ -2,13 +2,17 @@
  * Implements the `Authorizer` port over verified tokens. Access is denied by default. Callers get
  * only an error code; the reason goes to the log and the metrics.
  */
+
 import type { ErrorCode, Verb } from "@kvcluster/protocol";
 import type { Authorizer, KeyRange, Permission } from "../service/index.ts";
-import { ApiError } from "../service/index.ts";
+import { ApiError, rangeToJson } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
-import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/grants.ts";
-import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
+import { allowsEverything, allowsKey, allowsRange, isPrefixGrant, toGrant } from "./policies/grants.ts";
+import { relativeRange } from "./policies/namespaces.ts";
+import { findTenants, tenantPrefixOf } from "./policies/tenants.ts";
+import { principalsOf, type VerifiedIdentity, type Verifier } from "./tokens/verifier.ts";
+import { Users } from "./users/credentials.ts";
 import type { LogIn } from "./users/login.ts";
 
 /** The error code for each failure reason. A caller learns only the code. */
@@ -75,7 +79,14 @@ function findMissing(identity: VerifiedIdentity, permission: Permission): string
       ? !allowsKey(grants, verb, range.start)
       : !allowsRange(grants, verb, { start: range.start, end: range.end }),
   );
-  return rejected === undefined ? null : `needs "${verb}" on ${showRange(rejected)}`;
+  if (rejected === undefined) return null;
+  return `needs "${verb}" on ${showRange(relativeRange(rejected, identity.namespace))}`;
+}
+
+/** Makes a client try another node while this one doesn't know the users. */
+function requireUsers({ rules }: Verifier): void {
+  if (rules.users === undefined)
+    throw new ApiError("STARTING", "this node hasn't loaded the users");
 }
 
 /** Authorizes with `verifier`; rejections are reported to `failures`. */
@@ -88,11 +99,12 @@ export function createTokenAuthorizer(options: {
   const { verifier, failures, nowMs } = options;
   const forbid = (identity: VerifiedIdentity, verb: Verb, missing: string): never => {
     // The error names the key, but the log doesn't: keys may be confidential.
-    const detail = `needs "${verb}"`;
+    const detail = identity.conflict ?? `needs "${verb}"`;
     failures.record({ reason: "verbMissing", detail, subject: identity.subject });
     throw new ApiError("FORBIDDEN", `This token ${missing}.`);
   };
   const fail = (failure: AuthFailure): never => {
+    if (failure.reason === "passwordRemoved") requireUsers(verifier);
     failures.record(failure);
     throw toApiError(failure);
   };
@@ -100,18 +112,28 @@ export function createTokenAuthorizer(options: {
     outcome.type === "identity" ? outcome : fail(outcome);
   return {
     authenticate: (authorization) => accept(verifier.verify(authorization, nowMs())),
-    authenticateCertificate: (certificate) => accept(verifier.identify(certificate, nowMs())),
+    authenticateCertificate: (certificate) => {
+      const identity = accept(verifier.identify(certificate, nowMs()));
+      // The certificate may name a user. Only an administrator is served before that is known.
+      if (!allowsEverything(identity.grants, "admin")) requireUsers(verifier);
+      return identity;
+    },
     resume: (identity) => accept(verifier.resume(identity, nowMs())),
     async logIn(request, address) {
+      requireUsers(verifier);
       const outcome = await options.logIn(request, address);
       return "token" in outcome ? outcome : fail(outcome);
     },
     isCostlyToVerify: (authorization) => verifier.isCostly(authorization, nowMs()),
     version: () => verifier.rules,
     hasVerb: ({ grants }, verb) => grants.some(({ verbs }) => verb === null || verbs.has(verb)),
-    hasUser: (name) => verifier.rules.policies.users.has(name),
-    prefixesOf: ({ grants }, verb) =>
-      grants.filter(({ verbs }) => verbs.has(verb)).map(({ start }) => start),
+    hasUser: (name) => verifier.rules.users?.get(name) !== undefined,
+    setUsers: (directory) =>
+      verifier.setRules({
+        ...verifier.rules,
+        users: directory === null ? undefined : new Users(directory),
+      }),
+    rangesOf: ({ grants }, verb) => grants.filter(({ verbs }) => verbs.has(verb)),
     authorizeVerb(identity, verb) {
       if (verb === "admin") this.authorize(identity, [{ verb, ranges: [] }]);
       else if (!this.hasVerb(identity, verb)) {
@@ -126,12 +148,18 @@ export function createTokenAuthorizer(options: {
     },
     allows: (identity, permission) => findMissing(identity, permission) === null,
     rules: (filter) => effectiveRules(verifier.rules, filter),
+    tenants: () => findTenants(principalsOf(verifier.rules)),
+    tenantOf: tenantPrefixOf,
     accessOf(identity) {
       const { login, grants } = identity;
       const notAfterMs =
         login === undefined ? identity.notAfterMs : verifier.renewals.notAfterMs(login);
       if (grants.length === 0) forbid(identity, "read", "grants nothing");
-      return { notAfterMs, grants: grants.map(toGrant) };
+      const relative = grants.map((one) => relativeRange(one, identity.namespace));
+      const ranges = relative
+        .filter((one) => !isPrefixGrant(one))
+        .map((one) => ({ ...rangeToJson(one), verbs: [...one.verbs] }));
+      return { notAfterMs, grants: relative.filter(isPrefixGrant).map(toGrant), ranges };
     },
   };
 }

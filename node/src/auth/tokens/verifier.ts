@@ -2,18 +2,21 @@
  * Turns an Authorization header into an identity with its grants. A verified token is cached until
  * it expires (token-cache.ts), but its validity period is checked at every use.
  */
-import { kvClaimSchema, USER_ISSUER } from "@kvcluster/protocol";
+import { kvClaimSchema, NAMESPACE_CLAIM, USER_ISSUER } from "@kvcluster/protocol";
 import type { ClientCertificate, Identity } from "../../service/index.ts";
 import { type AuthFailure, reject } from "../failures.ts";
 import type { KeyGrant } from "../policies/grants.ts";
+import { type Confinement, confine, findNamespaceProblem } from "../policies/namespaces.ts";
 import {
   compileClaimGrants,
   grantsOfPolicies,
   limitsOfPolicies,
+  namespacesOfPolicies,
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
-import { findCredential } from "../users/credentials.ts";
+import { indexBySubject, type Principal } from "../policies/tenants.ts";
+import { findCredential, type Users } from "../users/credentials.ts";
 import { loginKey, readLogin } from "../users/login-tokens.ts";
 import { type Login, Renewals } from "../users/renewals.ts";
 import { type ClaimLimits, checkClaims, checkWindow, type ValidityWindow } from "./claims.ts";
@@ -23,11 +26,10 @@ import { verifySignature } from "./signature.ts";
 import { createTokenCache } from "./token-cache.ts";
 
 /** A caller whose token was verified, and everything it may do. */
-export interface VerifiedIdentity extends Identity, ValidityWindow {
+export interface VerifiedIdentity extends Identity, Confinement, ValidityWindow {
   readonly type: "identity";
   /** The configured name of the key that signed the token. */
   readonly keyName: string;
-  readonly grants: readonly KeyGrant[];
   /** Set if the token came from a password login. Such a token expires when it goes unused. */
   readonly login?: Login;
 }
@@ -36,6 +38,8 @@ export interface VerifiedIdentity extends Identity, ValidityWindow {
 export interface AuthRules {
   readonly keys: readonly VerificationKey[];
   readonly policies: PolicySet;
+  /** Undefined while this node doesn't know the users. */
+  readonly users?: Users | undefined;
   /** Whether some clients may present a certificate instead of a token. Default: false. */
   readonly takesCertificates?: boolean;
   /** The peer secrets. The first one signs the tokens of users, and all verify them. */
@@ -108,28 +112,61 @@ function grantsOfClaim(
   return typeof grants === "string" ? reject("claimsInvalid", `kv: ${grants}`) : grants;
 }
 
-/** Returns the grants and limits of an identity whose only claims are `iss` and `sub`. */
-function accessOf({ policies }: AuthRules, iss: string, sub: string) {
-  const claims = { iss, sub };
-  return { grants: grantsOfPolicies(policies, claims), limits: limitsOfPolicies(policies, claims) };
+/** Returns the namespace in a token's claims, or undefined if its key isn't trusted to grant. */
+function namespaceOfClaim(
+  claims: JsonObject,
+  key: VerificationKey,
+): string | undefined | AuthFailure {
+  const claim = claims[NAMESPACE_CLAIM];
+  if (key.grants !== "trusted" || claim === undefined) return undefined;
+  if (typeof claim !== "string") return reject("claimsInvalid", `${NAMESPACE_CLAIM}: not a string`);
+  const problem = findNamespaceProblem(claim);
+  return problem === null ? claim : reject("claimsInvalid", `${NAMESPACE_CLAIM}: ${problem}`);
+}
+
+/**
+ * Returns the grants and limits of an identity whose only claims are `iss` and `sub`. A certificate
+ * with a user's name also gets all that the user has, as in etcd.
+ */
+function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
+  const user = users?.get(sub);
+  const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
+  const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
+  return {
+    ...confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, claims)]),
+    limits: limitsOfPolicies(policies, claims),
+    ...(user && { user: sub }),
+  };
+}
+
+/** Lists all policies and users with their grants, from which the tenants follow. */
+export function principalsOf(rules: AuthRules): readonly Principal[] {
+  const { policies } = rules.policies;
+  const candidatesFor = indexBySubject(policies, [USER_ISSUER, CERTIFICATE_ISSUER]);
+  const users = (rules.users?.names ?? []).map((name): Principal => {
+    const own = { ...rules, policies: { ...rules.policies, policies: candidatesFor(name) } };
+    return { ...accessOf(own, CERTIFICATE_ISSUER, name), kind: "users", name };
+  });
+  return [...users, ...policies.map((one): Principal => ({ ...one, kind: "policies" }))];
 }
 
 /** Returns the keys that may verify a token. Configured keys never verify a login token. */
 function keysFor(
   { claims, keyId }: CompactToken,
-  { keys, policies, loginSecrets = [] }: AuthRules,
+  { keys, users, loginSecrets = [] }: AuthRules,
 ): readonly VerificationKey[] | AuthFailure {
   if (claims["iss"] !== USER_ISSUER) return keys;
-  const credential = findCredential(policies.users, claims["sub"], keyId);
+  const credential = findCredential(users, claims["sub"], keyId);
   if (credential === undefined) return reject("passwordRemoved", "no password has the token's kid");
   return loginSecrets.map((secret) => loginKey(credential, secret));
 }
 
 function resumeUser(identity: VerifiedIdentity, rules: AuthRules): VerifiedIdentity | AuthFailure {
   const { subject, credentialId } = identity;
-  return findCredential(rules.policies.users, subject, credentialId) === undefined
+  const { namespace: _namespace, conflict: _conflict, ...unconfined } = identity;
+  return findCredential(rules.users, subject, credentialId) === undefined
     ? reject("passwordRemoved", "the user or its password was removed", subject)
-    : { ...identity, ...accessOf(rules, USER_ISSUER, subject) };
+    : { ...unconfined, ...accessOf(rules, USER_ISSUER, subject) };
 }
 
 function verifyToken(
@@ -157,8 +194,11 @@ function verifyToken(
   const ownGrants = grantsOfClaim(parsed.claims, key);
   if ("type" in ownGrants) return ownGrants;
   const grants = [...ownGrants, ...grantsOfPolicies(rules.policies, parsed.claims)];
-  const own = { grants, limits: limitsOfPolicies(rules.policies, parsed.claims) };
-  return { type: "identity", ...about, ...own };
+  const namespace = namespaceOfClaim(parsed.claims, key);
+  if (typeof namespace === "object") return namespace;
+  const own = confine(grants, [namespace, ...namespacesOfPolicies(rules.policies, parsed.claims)]);
+  const clientLimits = limitsOfPolicies(rules.policies, parsed.claims);
+  return { type: "identity", ...about, ...own, limits: clientLimits };
 }
 
 /** Checks the times of a verified token, and renews it if it's from a login. */

@@ -12,6 +12,7 @@
  * NewerVersionError means that the command is intact but needs a newer version.
  */
 
+import { intervalFormat } from "./shard.ts";
 import {
   ByteReader,
   ByteWriter,
@@ -80,7 +81,7 @@ const shard = { step: shardStepFormat };
 export const commandFormat: Format<Command> = union<Command>({
   ...retryable,
   idempotent,
-  revokeLease: { lease: big64, prefixes: or(list(bytes), undefined) },
+  revokeLease: { lease: big64, intervals: or(list(intervalFormat), undefined) },
   expireLease: { lease: big64, term: u64, grantedAt: u64 },
   checkpointLeases: { term: u64, clockMs: u64, idle: leases, renewed: leases },
   compact,
@@ -101,6 +102,7 @@ export const commandFormat: Format<Command> = union<Command>({
     stamp: stampFormat,
     command: union<StampedCommand>({ ...retryable, idempotent, compact, shard }),
   },
+  setUsers: { version: u64, sealed: bytes, isResealed: flag },
 });
 
 /** Whether the command may carry an idempotency key, which makes it safe to retry. */
@@ -135,6 +137,7 @@ const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent" | "stamped"
   import: 1,
   shard: 1,
   archive: 1,
+  setUsers: 1,
 };
 
 /** Returns the feature version that the cluster needs before a command may be proposed. */
@@ -230,13 +233,15 @@ export function commandBytes(command: Command): number {
     case "grantLease":
       return FIELDS_BYTES + command.owner.length;
     case "revokeLease":
-      return (command.prefixes ?? []).reduce((sum, { length }) => sum + 4 + length, FIELDS_BYTES);
+      return (command.intervals ?? []).reduce((sum, { start, end }) => sum + 8 + start.length + end.length, FIELDS_BYTES);
     case "idempotent":
       return FIELDS_BYTES + (command.mark.key?.length ?? 0) + commandBytes(command.command);
     case "stamped":
       return FIELDS_BYTES + commandBytes(command.command);
     case "shard":
       return FIELDS_BYTES + ("part" in command.step ? partBytes(command.step.part) : 0);
+    case "setUsers":
+      return FIELDS_BYTES + command.sealed.length;
     case "reencrypt":
       return rowsBytes(command.values);
     case "import":

@@ -52,7 +52,11 @@ async function respondToList({
   const { from } = query;
   const first = from === undefined ? 1n : leaseFromText(from, "parameter from");
   const found = await service.leases.list(caller, first, PAGE_MAX + 1);
-  const leases = found.slice(0, PAGE_MAX).map(({ id, ttlMs }) => ({ id: String(id), ttlMs }));
+  const prefixOf = service.leases.creatorPrefixes(caller);
+  const leases = found.slice(0, PAGE_MAX).map((lease) => {
+    const creatorPrefix = prefixOf(lease);
+    return { id: String(lease.id), ttlMs: lease.ttlMs, ...(creatorPrefix && { creatorPrefix }) };
+  });
   const next = found[PAGE_MAX];
   return jsonResponse(next === undefined ? { leases } : { leases, next: String(next.id) });
 }
@@ -73,6 +77,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/leases",
     access: "write",
+    inNamespace: true,
     mutates: true,
     schema: {
       summary: "Grant a lease",
@@ -86,6 +91,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/leases",
     access: "token",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "List the leases whose keys the caller may read",
@@ -98,6 +104,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/leases/:id",
     access: "token",
+    inNamespace: true,
     mutates: false,
     schema: {
       summary: "Get a lease's remaining time, and those of its keys that the caller may read",
@@ -110,6 +117,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/leases/:id/renew",
     access: "write",
+    inNamespace: true,
     // Renewals are safe to retry: an expired lease stays expired, and a repeat changes nothing.
     mutates: false,
     schema: {
@@ -124,6 +132,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "DELETE",
     url: "/v1/leases/:id",
     access: "write",
+    inNamespace: true,
     mutates: true,
     schema: {
       summary: "Revoke a lease and delete its keys, in one revision",
