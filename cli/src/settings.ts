@@ -116,7 +116,8 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
     password: env["KV_PASSWORD"],
     passwordFile: env["KV_PASSWORD_FILE"],
   };
-  const auth = authOf(flags, user) ?? authOf(variables, user) ?? authOf(context ?? {}, user);
+  const files = { tokenFile, secretFile, passwordFile };
+  const auth = authOf(files, user) ?? authOf(variables, user) ?? authOf(context ?? {}, user);
   if (auth !== null) return auth;
   if (context?.issuer !== undefined) return signedInTo(currentContext(flags, env) ?? "", env);
   if (context !== null) return null;

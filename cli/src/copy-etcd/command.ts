@@ -9,6 +9,7 @@ import { Progress } from "../output/progress.ts";
 import { type Session, show } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import { write } from "../streams.ts";
+import { type Accounts, type CopiedAccounts, copyAccounts, readAccounts } from "./accounts.ts";
 import type { Compared, Copy } from "./copy.ts";
 import { EtcdClient, type EtcdClientOptions, EtcdError } from "./etcd-client.ts";
 import { rangeOfPrefix } from "./etcd-keys.ts";
@@ -85,6 +86,8 @@ async function targetOptions(
 interface Run {
   readonly session: Session;
   readonly flags: CopyFlags;
+  /** The client of the source. */
+  readonly client: EtcdClient;
   readonly source: LiveSource;
   readonly target: EtcdClient;
   readonly stops: Stops;
@@ -105,7 +108,7 @@ export async function copyEtcd(
   };
   await withStops(async (stops) => {
     stops.pass = abort;
-    const run = { session, flags, source, target, stops, abort };
+    const run = { session, flags, client, source, target, stops, abort };
     await (flags.abandon === true ? abandon(run) : copyAll(run)).finally(abort);
   });
 }
@@ -118,20 +121,45 @@ export async function importSnapshot(
   const target = new EtcdClient(await targetOptions(to, {}, session));
   await using file = await open(path);
   const source = await SnapshotSource.open(file);
-  const [skippedUsers, skippedRoles] = [source.names("authUsers"), source.names("authRoles")];
+  const accounts = source.accounts();
   try {
     const copy = await Import.begin({ source, target, onKey: countKeys(session) });
-    await report(session, await copy.finish(), {
-      keepsRevisions: true,
-      skippedUsers,
-      skippedRoles,
-    });
+    const copied = await addAccounts(session, accounts, target);
+    await report(session, await copy.finish(), { keepsRevisions: true, ...copied });
   } finally {
     target.close();
   }
-  for (const [kind, names] of Object.entries({ users: skippedUsers, roles: skippedRoles })) {
-    if (names.length > 0) await note(session, `Skipped ${kind}: ${JSON.stringify(names)}`);
+}
+
+async function addAccounts(
+  session: Session,
+  accounts: Accounts,
+  target: EtcdClient,
+): Promise<CopiedAccounts> {
+  const copied = await copyAccounts(accounts, target);
+  for (const what of copied.skipped) await note(session, `Skipped ${what}`);
+  if (copied.needPassword.length > 0) {
+    const names = JSON.stringify(copied.needPassword);
+    await note(session, `These users need a new password (kv users rotate NAME): ${names}`);
   }
+  return copied;
+}
+
+/** Returns the source's users and roles, or why they aren't copied. */
+async function findAccounts({ client, flags }: Run, copy: Copy): Promise<Accounts | string> {
+  if (!(copy instanceof Import) || flags.prefix !== "") return "this isn't an import of all keys";
+  try {
+    // A KVCluster's users may have namespaces. etcd's API hides them, so a copy would allow more.
+    await readProgress(client);
+    return "the source is a KVCluster";
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    if (error.status !== status.UNIMPLEMENTED) return "the source may be a KVCluster";
+  }
+  return await readAccounts(client).catch((error: unknown) => {
+    if (error instanceof EtcdError) return error.message;
+    throw error;
+  });
 }
 
 async function abandon({ session, target }: Run): Promise<void> {
@@ -189,12 +217,16 @@ async function openCopy(run: Run): Promise<Copy> {
 
 async function copyAll(run: Run): Promise<void> {
   const copy = await openCopy(run);
+  const accounts = await findAccounts(run, copy);
+  const isSkipped = typeof accounts === "string";
+  if (isSkipped) await note(run.session, `Users and roles aren't copied: ${accounts}.`);
+  const copied = isSkipped ? {} : await addAccounts(run.session, accounts, run.target);
   const ended = new AbortController();
   const work = async (): Promise<void> => {
     if (run.flags.follow === true) await followUntilSignal(copy, run);
     const compared = await copy.finish();
     ended.abort();
-    await report(run.session, compared, { keepsRevisions: copy instanceof Import });
+    await report(run.session, compared, { keepsRevisions: copy instanceof Import, ...copied });
   };
   const background = [showLag(copy, run, ended.signal)];
   if (copy instanceof Merge) background.push(copy.keepLeases(ended.signal));

@@ -7,6 +7,8 @@ import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
 import { KeyValue } from "@kvcluster/protocol/etcd";
 import { LeaseRecord } from "@kvcluster/protocol/etcd-import";
+import { RoleRecord, UserRecord } from "@kvcluster/protocol/etcd-snapshot";
+import type { Accounts } from "./accounts.ts";
 import { BoltFile, type BoltRow } from "./bolt.ts";
 import { deletionOf, nameOf, type Range, rangeOfPrefix } from "./etcd-keys.ts";
 import { appendChange, type Changes, HistoryGapError, type Source } from "./source.ts";
@@ -68,9 +70,17 @@ export class SnapshotSource implements Source {
     return new SnapshotSource(new BoltFile(file.fd, end), digest);
   }
 
-  /** The names of etcd's users or roles. */
-  names(bucket: "authUsers" | "authRoles"): readonly string[] {
-    return Array.from(this.#file.rows(bucket), ({ key }) => `${key}`);
+  /** Returns etcd's users and roles. */
+  accounts(): Accounts {
+    const users = Array.from(this.#file.rows("authUsers"), ({ value }) => {
+      const { name, roles, options } = UserRecord.decode(value);
+      return { name, roles, hasNoPassword: options?.noPassword === true };
+    });
+    const roles = Array.from(this.#file.rows("authRoles"), ({ value }) => {
+      const { name, keyPermission } = RoleRecord.decode(value);
+      return { name, permissions: keyPermission };
+    });
+    return { users, roles };
   }
 
   async identify(): Promise<string> {

@@ -23,7 +23,8 @@ const limits = {
   connectionsPerEndpointMax: 4,
   // Keep idle connections longer than the time between two reconciles, so that they're reused.
   idleTimeoutMs: 45_000,
-  responseBytesMax: 1_048_576,
+  // The largest response is the list of users, of which a store holds 512 KiB in binary.
+  responseBytesMax: 4_194_304,
 } as const satisfies Partial<ClientLimits>;
 
 /** Base URL of a pod's client port, or null while it has no address. */

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { listLeases } from "../../../cli/src/copy-etcd/live-source.ts";
 import { isLong } from "../../budget.test-kit.ts";
-import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
+import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import {
   assertSameHistory,
@@ -120,23 +120,60 @@ if (isLong) {
   );
 
   test(
+    "an import brings etcd's users and roles, and changes none that the target has",
+    DEADLINE,
+    onCluster(async (cluster, t) => {
+      const move = await prepareMove(cluster, t);
+      await move.source.write(put("shop/a"));
+      await addAccounts(move);
+      await move.etcd.ctl("role", "add", "taken");
+      await move.etcd.ctl("user", "grant-role", "shop", "taken");
+      const { admin } = cluster.client();
+      await admin.putRole("taken", { permissions: [{ key: "secret", verbs: ["read"] }] });
+      const output = await move.copy("--keep-revisions").exits(0);
+      assert.match(output, /Skipped role "taken": the target has it with other permissions/);
+      assert.match(output, /need a new password .*: \["anna","shop"\]/);
+      await assertAccounts(cluster);
+    }, ONE_NODE),
+  );
+
+  test(
     "a snapshot file is imported with its history, unless it's damaged",
     DEADLINE,
     onCluster(async (cluster, t) => {
       const move = await prepareMove(cluster, t);
       const base = await writeHistory(move);
       const last = await move.source.write(remove("many/1"));
-      await move.etcd.ctl("user", "add", "anna", "--no-password");
+      await addAccounts(move);
       const file = join(cluster.directory, "etcd.db");
       await move.etcd.ctl("snapshot", "save", file);
       await writeFile(`${file}.bad`, (await readFile(file)).fill(0x55, 9000, 9008));
       const run = (path: string) => startKv(t, cluster, ["snapshot", "import-etcd", path, move.to]);
       assert.match(await run(`${file}.bad`).exits(1), /SHA-256 is wrong/);
-      assert.match(await run(file).exits(0), /Skipped users: \["anna"\]/);
+      assert.match(await run(file).exits(0), /need a new password .*: \["shop"\]/);
+      await assertAccounts(cluster);
       await assertSameHistory(move, base, last);
       assert.deepEqual(await listLeases(move.target), [UNUSED, SESSION]);
       assert.equal(await move.application.renew(SESSION), 600n);
       assert.equal(await move.application.write(put("hot")), last + 1n);
     }, ONE_NODE),
   );
+}
+
+async function addAccounts({ etcd }: Move): Promise<void> {
+  await etcd.ctl("user", "add", "anna", "--no-password");
+  await etcd.ctl("user", "add", "shop:password");
+  await etcd.ctl("role", "add", "shop");
+  await etcd.ctl("role", "grant-permission", "shop", "readwrite", "shop/", "--prefix");
+  await etcd.ctl("user", "grant-role", "shop", "shop");
+}
+
+async function assertAccounts(cluster: TestCluster): Promise<void> {
+  const { admin } = cluster.client();
+  assert.deepEqual(await admin.users(), [
+    { name: "anna", passwordIds: [], roles: [] },
+    { name: "shop", passwordIds: [], roles: ["shop"] },
+  ]);
+  const { permissions } = await admin.role("shop");
+  assert.deepEqual(permissions, [{ key: "shop/", prefix: true, verbs: ["read", "write"] }]);
 }

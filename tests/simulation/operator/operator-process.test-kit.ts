@@ -197,10 +197,11 @@ export class OperatorProcess {
   #observe(mode: ReadMode): Omit<KubeView, "cluster"> {
     const mutations = this.#mutations.of(this.#key);
     if (mode === "fresh") return { ...this.#world.view(), mutations };
-    const { secrets, unmanaged, configMaps, issuer, capabilities, certificates } =
+    const { secrets, passwords, unmanaged, configMaps, issuer, capabilities, certificates } =
       this.#world.view();
     return {
       ...(certificates === undefined ? {} : { certificates }),
+      ...(passwords === undefined ? {} : { passwords }),
       secrets,
       // Report only Secrets as name conflicts here, since foreign claims need an uncached read.
       unmanaged: new Set([...unmanaged].filter((key) => key.startsWith("Secret/"))),

@@ -1,0 +1,16 @@
+/** The rows in which etcd's snapshots hold users and roles (auth.proto). */
+import { Permission, UserAddOptions } from "./auth-messages.ts";
+import { message, nested, repeated, text } from "./message-codec.ts";
+
+/** A row of the bucket `authUsers` (`authpb.User`), without its password. */
+export const UserRecord = message({
+  name: text(1),
+  roles: repeated(text(3)),
+  options: nested(4, () => UserAddOptions),
+});
+
+/** A row of the bucket `authRoles` (`authpb.Role`). */
+export const RoleRecord = message({
+  name: text(1),
+  keyPermission: repeated(nested(2, () => Permission)),
+});
