@@ -4,12 +4,14 @@
  */
 
 import type {
+  AccessResponse,
   AccessRules,
   Claims,
   ClientLimits,
   Grant,
   LoginRequest,
   LoginResponse,
+  Tenant,
   Verb,
 } from "@kvcluster/protocol";
 import type { KeySpan } from "../kv/index.ts";
@@ -63,6 +65,8 @@ export interface Access {
   /** When the caller's access expires, in milliseconds since 1970. */
   readonly notAfterMs: number;
   readonly grants: readonly Grant[];
+  /** What the caller may do on keys and ranges that no prefix describes. */
+  readonly ranges: NonNullable<AccessResponse["ranges"]>;
 }
 
 /** A client's certificate, issued by one of the CAs in `tls.identityCaFile`. */
@@ -105,15 +109,15 @@ export interface Authorizer<I extends Identity = Identity> {
   isCostlyToVerify(authorization: string | undefined): boolean;
   /** Reports whether a user exists, for the audit log. A response must never depend on this. */
   hasUser(name: string): boolean;
-  /** The prefixes on which an identity has `verb`, in any order. They may overlap. */
-  prefixesOf(identity: I, verb: Verb): readonly Uint8Array[];
+  /** The ranges on which an identity has `verb`, in any order. They may overlap. */
+  rangesOf(identity: I, verb: Verb): readonly KeyRange[];
   /**
    * Rejects a caller who has `verb` on no key at all, before the body of the request is read.
    * @throws ApiError FORBIDDEN
    */
   authorizeVerb(identity: I, verb: Verb): void;
   /**
-   * Checks that each range lies wholly inside one prefix that is granted for its verb. An empty
+   * Checks that each range lies wholly inside one range that is granted for its verb. An empty
    * list is allowed to every authenticated caller.
    * @throws ApiError FORBIDDEN, which names the verb and the range, but no key that exists
    */
@@ -125,6 +129,10 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError INVALID_PARAMETER for claims that could belong to several issuers
    */
   rules(filter: RulesFilter): Omit<AccessRules, "quotas">;
+  /** Lists the tenants, sorted by prefix. The list changes only when `version` does. */
+  tenants(): readonly Tenant[];
+  /** Returns the prefix to which a client is confined, or null if there is none. */
+  tenantOf(identity: I): string | null;
   /** Returns a client's own grants. @throws ApiError FORBIDDEN if there are none */
   accessOf(identity: I): Access;
 }
