@@ -1,5 +1,5 @@
 /** Schema of `spec.auth`: trusted token issuers, users, policies and quotas. */
-import { USER_ISSUER } from "@kvcluster/protocol";
+import { NAMESPACE_BYTES_MAX, USER_ISSUER } from "@kvcluster/protocol";
 import Type from "typebox";
 import { ADMIN_ISSUER, CERTIFICATE_ISSUER } from "../names.ts";
 import { checked, flag, list, objectName, oneOf, text, whole } from "./fields.ts";
@@ -207,7 +207,7 @@ function keyNamespace(who: string) {
     "Grants are relative to it. It isn't a Kubernetes namespace.";
   // With only ASCII, the limit in characters is also the nodes' limit in bytes.
   const rule = { rule: "self.matches('^[!-~]+$')", message: "must be ASCII, without spaces" };
-  return Type.Optional(text(description, { max: 128, rules: [rule] }));
+  return Type.Optional(text(description, { max: NAMESPACE_BYTES_MAX, rules: [rule] }));
 }
 
 const user = Type.Object(
