@@ -188,6 +188,7 @@ function makeReplica(status: () => ReplicaStatus): ReplicaService {
       leasedKeys: unused,
       decisions: unused,
       preparedPart: unused,
+      users: unused,
       idempotencyRecord: unused,
       idempotencyRecords: unused,
       sizes: unused,

@@ -41,6 +41,7 @@ function readerWith(page: Promise<ScanResult>): StoredReader {
     idempotencyRecords: () => assert.fail("not used"),
     decisions: () => assert.fail("not used"),
     preparedPart: () => assert.fail("not used"),
+    users: () => assert.fail("not used"),
     sizes: () => assert.fail("not used"),
     position: () => assert.fail("not used"),
     idempotencyRecord: () => assert.fail("not used"),

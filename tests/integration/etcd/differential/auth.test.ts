@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { inspect } from "node:util";
 import { bytes, putOf, rangeOf } from "../../../../node/testing/api/grpc/requests.ts";
 import { isLong, seed } from "../../../budget.test-kit.ts";
 import { Random } from "../../../simulation/random.test-kit.ts";
@@ -95,7 +96,7 @@ async function compare(t: TestContext, nodes: readonly TestNode[], adminToken: s
     for (const [who, step] of [["root", adminStep(random)], ["app", userStep(random)]] as const) {
       const calls = [ours, etcd].map((store) => outcomeOf(random.pick(store[who]), step));
       const [actual, expected] = await Promise.all(calls);
-      assert.equal(actual, expected, `seed ${seed}, ${who}: ${JSON.stringify(step)}`);
+      assert.equal(actual, expected, `seed ${seed}, ${who}: ${inspect(step, { depth: 3 })}`);
     }
   }
 }
