@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart e1de5e212ba804e9b53a9c2c55e0e882
+# chart 665e9227d343898e63f4560f7a0bf6f9
 ---
 apiVersion: v1
 kind: Namespace
@@ -1188,7 +1188,7 @@ spec:
                           - audiences
                     users:
                       type: array
-                      description: Users. The operator generates the Secret `NAME-user-USER` for each, with the keys `username` and `password`.
+                      description: Users. The operator generates the Secret `NAME-user-USER` for each, with the keys `username` and `password`. It never changes users that others created.
                       maxItems: 64
                       default: []
                       x-kubernetes-list-type: map
@@ -1196,7 +1196,7 @@ spec:
                         - name
                       items:
                         type: object
-                        description: A user who logs in with a password. Only policies grant it permissions.
+                        description: A user who logs in with a password. Policies grant it permissions.
                         properties:
                           name:
                             type: string
@@ -1217,6 +1217,14 @@ spec:
                             type: boolean
                             description: Also accept the password before the current one. Set it to false to end a rotation.
                             default: true
+                          namespace:
+                            type: string
+                            description: A key prefix that the user sees as the whole store, such as `/tenants/shop/`. Grants are relative to it. It isn't a Kubernetes namespace.
+                            minLength: 1
+                            maxLength: 128
+                            x-kubernetes-validations:
+                              - rule: self.matches('^[!-~]+$')
+                                message: must be ASCII, without spaces
                         required:
                           - name
                     policies:
@@ -1285,7 +1293,7 @@ spec:
                                   message: must be lower-case letters, digits and '-', beginning and ending with a letter or digit
                           users:
                             type: array
-                            description: These users of `auth.users`.
+                            description: These users of the store, such as those of `auth.users`.
                             maxItems: 64
                             minItems: 1
                             x-kubernetes-list-type: set
@@ -1321,6 +1329,14 @@ spec:
                                     maxLength: 512
                             required:
                               - match
+                          namespace:
+                            type: string
+                            description: A key prefix that they see as the whole store, such as `/tenants/shop/`. Grants are relative to it. It isn't a Kubernetes namespace.
+                            minLength: 1
+                            maxLength: 128
+                            x-kubernetes-validations:
+                              - rule: self.matches('^[!-~]+$')
+                                message: must be ASCII, without spaces
                           grants:
                             type: array
                             description: The permissions that they get.
@@ -1984,6 +2000,12 @@ spec:
                           minimum: 0
                           maximum: 1000000000
                           format: int32
+                        retentionMs:
+                          type: integer
+                          description: Minimum time for which history is kept. Milliseconds.
+                          minimum: 0
+                          maximum: 31536000000
+                          format: int64
                         historyBytesMax:
                           type: integer
                           description: "Maximum size of the history. 0: a tenth of the volume."

@@ -172,10 +172,39 @@ async () => {
 console.log(await client.admin.accessRules({ verb: "write", key: "app/color" }));
 },
 async () => {
+console.log(await client.admin.users());
+},
+async () => {
+console.log(await client.admin.user("shop"));
+},
+async () => {
+await client.admin.putUser("shop", { roles: ["shop"] });
+},
+async () => {
+await client.admin.deleteUser("shop");
+},
+async () => {
+console.log(await client.admin.roles());
+},
+async () => {
+console.log(await client.admin.role("shop"));
+},
+async () => {
+await client.admin.putRole("shop", {
+  permissions: [{ key: "/shop/", prefix: true, verbs: ["read", "write"] }],
+});
+},
+async () => {
+await client.admin.deleteRole("shop");
+},
+async () => {
 console.log(await client.admin.history({ everyMs: 120_000 }));
 },
 async () => {
 console.log(await client.admin.security());
+},
+async () => {
+console.log((await client.admin.tenants()).tenants);
 },
 async () => {
 console.log((await client.admin.shards()).ranges);

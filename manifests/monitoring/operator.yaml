@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart e1de5e212ba804e9b53a9c2c55e0e882
+# chart 665e9227d343898e63f4560f7a0bf6f9
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -896,7 +896,7 @@ spec:
                           - audiences
                     users:
                       type: array
-                      description: Users. The operator generates the Secret `NAME-user-USER` for each, with the keys `username` and `password`.
+                      description: Users. The operator generates the Secret `NAME-user-USER` for each, with the keys `username` and `password`. It never changes users that others created.
                       maxItems: 64
                       default: []
                       x-kubernetes-list-type: map
@@ -904,7 +904,7 @@ spec:
                         - name
                       items:
                         type: object
-                        description: A user who logs in with a password. Only policies grant it permissions.
+                        description: A user who logs in with a password. Policies grant it permissions.
                         properties:
                           name:
                             type: string
@@ -925,6 +925,14 @@ spec:
                             type: boolean
                             description: Also accept the password before the current one. Set it to false to end a rotation.
                             default: true
+                          namespace:
+                            type: string
+                            description: A key prefix that the user sees as the whole store, such as `/tenants/shop/`. Grants are relative to it. It isn't a Kubernetes namespace.
+                            minLength: 1
+                            maxLength: 128
+                            x-kubernetes-validations:
+                              - rule: self.matches('^[!-~]+$')
+                                message: must be ASCII, without spaces
                         required:
                           - name
                     policies:
@@ -993,7 +1001,7 @@ spec:
                                   message: must be lower-case letters, digits and '-', beginning and ending with a letter or digit
                           users:
                             type: array
-                            description: These users of `auth.users`.
+                            description: These users of the store, such as those of `auth.users`.
                             maxItems: 64
                             minItems: 1
                             x-kubernetes-list-type: set
@@ -1029,6 +1037,14 @@ spec:
                                     maxLength: 512
                             required:
                               - match
+                          namespace:
+                            type: string
+                            description: A key prefix that they see as the whole store, such as `/tenants/shop/`. Grants are relative to it. It isn't a Kubernetes namespace.
+                            minLength: 1
+                            maxLength: 128
+                            x-kubernetes-validations:
+                              - rule: self.matches('^[!-~]+$')
+                                message: must be ASCII, without spaces
                           grants:
                             type: array
                             description: The permissions that they get.
@@ -1692,6 +1708,12 @@ spec:
                           minimum: 0
                           maximum: 1000000000
                           format: int32
+                        retentionMs:
+                          type: integer
+                          description: Minimum time for which history is kept. Milliseconds.
+                          minimum: 0
+                          maximum: 31536000000
+                          format: int64
                         historyBytesMax:
                           type: integer
                           description: "Maximum size of the history. 0: a tenth of the volume."

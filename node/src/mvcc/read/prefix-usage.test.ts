@@ -28,7 +28,7 @@ async function countAll(engine: MemoryEngine, prefix: Uint8Array): Promise<reado
 }
 
 test("prefix usage is exact, whatever changes during the initial scan", async () => {
-  const prefixes = ["", "a", "a\0", "\xff", "none"].map(bytes);
+  const prefixes = ["a\0", "", "a", "\xff", "a", "ab", "b", "none"].map(bytes);
   for (let seed = 1; seed <= 40; seed += 1) {
     const draw = drawFrom(seededRandom(seed));
     const engine = new MemoryEngine();
