@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import type { LoginRequest, LoginResponse } from "@kvcluster/protocol";
 import { kv } from "../../../cli/testing/cli.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -15,7 +16,17 @@ async function keysOf(client: KVStoreClient, prefix: string): Promise<readonly s
   return entries.map(({ key }) => Buffer.from(key).toString());
 }
 
-/** Creates the tenant `red` with the user `red`, and the tenant `red/inner` within it. */
+async function logIn(address: string, user: LoginRequest): Promise<KVStoreClient> {
+  const response = await fetch(`http://${address.replace("http://", "")}/v1/login`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(user),
+  });
+  const { token } = (await response.json()) as LoginResponse;
+  return new KVStoreClient({ endpoints: address, token, limits: { timeoutMs: 60_000 } });
+}
+
+/** Writes keys and leases of `red`, of the tenant `red/inner` within it, and of a neighbor. */
 async function populate(admin: KVStoreClient, red: KVStoreClient, inner: KVStoreClient) {
   for (let from = 0; from < RED_KEYS; from += 100) {
     const keys = Array.from({ length: 100 }, (_, at) => `/red/k${from + at}`);
@@ -42,11 +53,11 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
     };
     const clientOf = async (name: string, scope: string): Promise<KVStoreClient> => {
       const password = (await run(`users add ${name} ${scope}`)).trim();
-      return new KVStoreClient({ endpoints, user: { name, password } });
+      return await logIn(endpoints, { name, password });
     };
     const admin = store.via(0);
     await using red = await clientOf("red", "--prefix /red/");
-    await using inner = await clientOf("inner", "--namespace /red/inner/");
+    await using inner = await clientOf("inner", "--namespace /red/inner/ --all-keys");
     const innerLease = await populate(admin, red, inner);
 
     assert.match(await run("tenants move red"), /^red is on shard 1/);
