@@ -75,6 +75,7 @@ export {
   getRole,
   getUser,
   isSameRange,
+  PERMISSIONS_PER_ROLE_MAX,
   permissionsOf,
   type StoredPermission,
   type StoredRole,
