@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
-import type { LoginRequest, LoginResponse } from "@kvcluster/protocol";
 import { kv } from "../../../cli/testing/cli.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -14,16 +13,6 @@ const RED_KEYS = 1100;
 async function keysOf(client: KVStoreClient, prefix: string): Promise<readonly string[]> {
   const entries = await Array.fromAsync(client.list({ prefix, keysOnly: true }));
   return entries.map(({ key }) => Buffer.from(key).toString());
-}
-
-async function logIn(address: string, user: LoginRequest): Promise<KVStoreClient> {
-  const response = await fetch(`http://${address.replace("http://", "")}/v1/login`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify(user),
-  });
-  const { token } = (await response.json()) as LoginResponse;
-  return new KVStoreClient({ endpoints: address, token, limits: { timeoutMs: 60_000 } });
 }
 
 /** Writes keys and leases of `red`, of the tenant `red/inner` within it, and of a neighbor. */
@@ -53,7 +42,7 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
     };
     const clientOf = async (name: string, scope: string): Promise<KVStoreClient> => {
       const password = (await run(`users add ${name} ${scope}`)).trim();
-      return await logIn(endpoints, { name, password });
+      return new KVStoreClient({ endpoints, auth: { user: name, password } });
     };
     const admin = store.via(0);
     await using red = await clientOf("red", "--prefix /red/");
