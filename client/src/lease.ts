@@ -281,6 +281,11 @@ export async function grantLease(
     const code = error instanceof KVClientError ? error.code : "";
     // Treat LEASE_EXISTS as success: an earlier attempt created the lease but got no response.
     if (code === "LEASE_EXISTS") return { id, ttlMs, endsAtMs };
+    // In a namespace, only the store can pick a large ID. A lease that a retry leaves expires.
+    if (code === "INVALID_PARAMETER") {
+      const response = await requester.send({ ...call, body: jsonBody({ ttlMs }) }, callOptions);
+      return { ...decodeLeaseSummary(response), endsAtMs };
+    }
     // If the grant was aborted, try to revoke the lease in case it was created anyway.
     if (code === "ABORTED") {
       await revokeLease(requester, id, { timeoutMs: ABANDON_TIMEOUT_MS }).catch(() => undefined);
