@@ -28,6 +28,7 @@ function claimsOf(words: readonly string[]): Claims {
 }
 
 function describeGrants(grants: readonly Grant[]): string {
+  if (grants.length === 0) return "it on a key or a range";
   return grants
     .map(({ prefix, verbs: granted }) => {
       const keys = prefix === "" ? "all keys" : `keys that begin with ${show(Buffer.from(prefix))}`;
@@ -66,6 +67,17 @@ function describeAction({ verb, key }: Action): string {
   return key === null ? verb : `${verb} on ${show(Buffer.from(key))}`;
 }
 
+/** Whether a key is in a range of a role. */
+function isInRange(key: string, range: JsonRange): boolean {
+  const toBytes = (text?: string, base64 = ""): Buffer =>
+    text === undefined ? Buffer.from(base64, "base64") : Buffer.from(text);
+  const [wanted, start] = [Buffer.from(key), toBytes(range.key, range.keyBase64)];
+  if (range.prefix === true) return wanted.subarray(0, start.length).equals(start);
+  if ((range.end ?? range.endBase64) === undefined) return wanted.equals(start);
+  const end = toBytes(range.end, range.endBase64);
+  return wanted.compare(start) >= 0 && (end.length === 0 || wanted.compare(end) < 0);
+}
+
 async function judgeOwnToken({ admin }: KVStoreClient, action: Action): Promise<Verdict> {
   const { grants: all, ...about } = await admin.access();
   const { verb, key } = action;
@@ -73,7 +85,8 @@ async function judgeOwnToken({ admin }: KVStoreClient, action: Action): Promise<
     ({ prefix, verbs: granted }) =>
       granted.includes(verb) && (key === null ? prefix === "" : key.startsWith(prefix)),
   );
-  const allowed = grants.length > 0;
+  const ranges = about.ranges?.filter((one) => one.verbs.includes(verb)) ?? [];
+  const allowed = grants.length > 0 || (key !== null && ranges.some((one) => isInRange(key, one)));
   const why = allowed
     ? `your token has ${describeGrants(grants)}`
     : `nothing grants your token ${describeAction(action)}`;

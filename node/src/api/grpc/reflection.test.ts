@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, createFileRegistry, fromBinary, fromJson, toBinary } from "@bufbuild/protobuf";
-import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { createFileRegistry, fromBinary, fromJson, toBinary } from "@bufbuild/protobuf";
+import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { TxnRequest } from "@kvcluster/protocol/etcd";
 import {
   FileDescriptor,
@@ -21,13 +21,12 @@ test("another protobuf library learns the API by reflection, and encodes a reque
   const learn = async (service: string) => {
     const found = await ask({ $case: "symbol", value: service });
     assert.ok(found?.$case === "files");
-    const file = found.value.files
-      .toSorted(
-        (one, other) =>
-          one.imports.length - other.imports.length || one.name.localeCompare(other.name),
-      )
-      .map((one) => fromBinary(FileDescriptorProtoSchema, FileDescriptor.encode(one)));
-    const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
+    const files = found.value.files.map((one) =>
+      fromBinary(FileDescriptorProtoSchema, FileDescriptor.encode(one)),
+    );
+    const registry = createFileRegistry(files[0] ?? assert.fail(), (name) =>
+      files.find((one) => one.name === name),
+    );
     return registry.getService(service)?.method ?? assert.fail(service);
   };
   const listed = await ask({ $case: "services", value: "" });

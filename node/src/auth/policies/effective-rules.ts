@@ -12,7 +12,7 @@ import {
 import { type Action, ApiError, type RulesFilter } from "../../service/index.ts";
 import type { VerificationKey } from "../tokens/keys.ts";
 import { type AuthRules, CERTIFICATE_ISSUER } from "../tokens/verifier.ts";
-import { allowsEverything, allowsKey, type KeyGrant, toGrant } from "./grants.ts";
+import { allowsEverything, allowsKey, isPrefixGrant, type KeyGrant, toGrant } from "./grants.ts";
 import { confine } from "./namespaces.ts";
 import { type CompiledPolicy, matchesPolicy, namespacesOfPolicies } from "./policies.ts";
 
@@ -99,6 +99,29 @@ function withIssuer(claims: Claims, rules: AuthRules): Claims {
   throw new ApiError("INVALID_PARAMETER", `the claims need iss, as policies name ${known}`);
 }
 
+/** Returns the user that a token or certificate with these claims stands for. */
+function userOf({ users }: AuthRules, { iss, sub }: Claims) {
+  const isUser = iss === USER_ISSUER || iss === CERTIFICATE_ISSUER;
+  return isUser && typeof sub === "string" ? users?.get(sub) : undefined;
+}
+
+/** Lists the users whose roles allow an action, each like a policy with its grants on prefixes. */
+function rolesAllowing(rules: AuthRules, action: Action, claims: Claims | null): PolicyInForce[] {
+  return (rules.users?.names ?? []).flatMap((sub) => {
+    const match = { iss: USER_ISSUER, sub };
+    const user = (claims?.["sub"] ?? sub) === sub && userOf(rules, { ...match, ...claims });
+    if (!user) return [];
+    const { namespace } = user;
+    const scope = [namespace, ...namespacesOfPolicies(rules.policies, match)];
+    const allowing = user.grants.filter((grant) =>
+      confine([grant], scope).grants.some((one) => allows(one, action)),
+    );
+    if (allowing.length === 0) return [];
+    const grants = allowing.filter(isPrefixGrant).map(toGrant);
+    return [{ name: `(roles of ${sub})`, match, ...(namespace && { namespace }), grants }];
+  });
+}
+
 /** Lists the matching rules. @throws ApiError INVALID_PARAMETER if the issuer is ambiguous */
 export function effectiveRules(
   rules: AuthRules,
@@ -110,7 +133,7 @@ export function effectiveRules(
   const policies = rules.policies.policies.flatMap((policy): PolicyInForce[] => {
     if (claims !== null && !matchesPolicy(policy, claims)) return [];
     const { name, match, namespace, limits } = policy;
-    const scope = claims === null ? [namespace] : namespacesOfPolicies(rules.policies, claims);
+    const scope = claims === null ? [namespace] : [userOf(rules, claims)?.namespace, ...namespacesOfPolicies(rules.policies, claims)];
     const grants = policy.grants.filter(
       (grant) =>
         action === null || confine([grant], scope).grants.some((one) => allows(one, action)),
@@ -126,6 +149,7 @@ export function effectiveRules(
     };
     return [warning === null ? shown : { ...shown, warning }];
   });
+  if (action !== null) policies.push(...rolesAllowing(rules, action, claims));
   const keys = rules.keys.filter(
     (key) =>
       (action === null || key.grants === "trusted") && issuers?.includes(key.issuer) !== false,

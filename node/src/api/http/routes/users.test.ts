@@ -71,6 +71,10 @@ test("a request may span a role's ranges, but no gap between them", async () => 
   const { grants, ranges } = (await send("GET", "access")).json();
   assert.deepEqual(grants, [{ prefix: "p/", verbs }]);
   assert.deepEqual(ranges[0], { key: "a", end: "e", verbs: ["read"] });
+  const whoReads = async (key: string) =>
+    (await api.send({ url: `/v1/access/rules?verb=read&key=${key}` })).json().policies;
+  assert.equal((await whoReads("d"))[0].name, "(roles of app)");
+  assert.deepEqual(await whoReads("e"), []);
 });
 
 test("a permission on one key gives no rights on the leases of longer keys", async () => {
