@@ -1839,6 +1839,12 @@ spec:
                           minimum: 0
                           maximum: 1000000000
                           format: int32
+                        retentionMs:
+                          type: integer
+                          description: Minimum time for which history is kept. Milliseconds.
+                          minimum: 0
+                          maximum: 31536000000
+                          format: int64
                         historyBytesMax:
                           type: integer
                           description: "Maximum size of the history. 0: a tenth of the volume."
