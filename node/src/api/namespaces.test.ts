@@ -171,7 +171,10 @@ function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
     "DELETE /v1/kv": paths("/v1/kv?all=true", "/v1/kv?prefix=b/"),
     "POST /v1/batch": bodies({ operations: [put, { type: "delete", key: "a" }] }),
     "POST /v1/txn": bodies({
-      compare: [{ key: "b/1", target: "lease", operator: "=", operand: "7" }],
+      compare: [
+        { key: "b/1", target: "lease", operator: "=", operand: "7" },
+        { key: "a", target: "lease", operator: "<", operand: "7" },
+      ],
       success: [
         { ...put, returnPrevious: true },
         { type: "get", key: "", prefix: true },

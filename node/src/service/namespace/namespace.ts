@@ -47,7 +47,8 @@ export class Namespace {
     this.#end = prefixEnd(this.prefix);
     const digest = hash("sha256", name, "buffer");
     this.id = digest.toString("base64url", 0, 18);
-    this.leaseBlock = (BigInt(digest.readUInt32BE()) | (1n << 31n)) * CHOSEN_LEASES_END;
+    // The block is above all generated IDs, and below 2^63, as comparisons of leases are signed.
+    this.leaseBlock = (BigInt(digest.readUInt32BE() >>> 2) | (1n << 30n)) * CHOSEN_LEASES_END;
   }
 
   /** Prepends the prefix to any bytes. */

@@ -32,7 +32,8 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
   const encoder: WatchEncoder<string> = {
     batchBytes: 2,
     unreservedBytesMax: 0,
-    addEvent: async (events, { order }) => {
+    addEvent: async (events, { key }) => {
+      const order = Buffer.from(key).toString();
       if (order === control.unreadable) throw new Error("unreadable");
       events.push(order);
       return 1;

@@ -243,6 +243,8 @@ class Comparison {
     const response = await calls[1].catch(() => null);
     const before = this.#requests.revision;
     const revision = response === null ? before : (response.header?.revision ?? assert.fail());
+    // A request that failed only here has no event, so report it without waiting for one.
+    if (typeof ours === "string") assertSame(ours, etcds, { method, request, revision: before });
     await revisions.reach(revision);
     const isWrite = revision > before && ["Put", "DeleteRange", "Txn"].includes(method);
     assertSame(revisions.toEtcd(ours, isWrite), etcds, { method, request, revision: before });
