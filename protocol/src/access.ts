@@ -2,10 +2,11 @@
  * Authorization: verbs on key prefixes, granted by a token's `kv` claim or by the policies file.
  * Anything that isn't granted is denied.
  */
-import { rangeFields } from "./transaction.ts";
+
 import Type from "typebox";
 import { count, strict, text } from "./fields.ts";
 import { type DocumentOf, type JsonSchema, jsonObject } from "./schema.ts";
+import { rangeFields } from "./transaction.ts";
 
 /**
  * What a grant allows. `read`: get, list. `write`: put, delete, batch, range delete. `admin`:

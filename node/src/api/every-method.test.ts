@@ -2,7 +2,7 @@
  * Tries each way in which one client could hurt another on every method of every API. The methods
  * come from the servers' own tables, so a new method fails here until it has a sample request.
  */
-import { directoryOf } from "../../testing/auth/users.ts";
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -29,6 +29,7 @@ import {
   makeKeyPair,
   signToken,
 } from "../../testing/auth/auth.ts";
+import { directoryOf } from "../../testing/auth/users.ts";
 import { CALLS_WITHOUT_OWNER_MAX } from "../service/admission.ts";
 import { type CallSource, codeOf, NO_METHOD } from "../service/index.ts";
 import { VerificationQueue } from "../service/limits/verification-queue.ts";

@@ -8,7 +8,13 @@ import type { Authorizer, KeyRange, Permission } from "../service/index.ts";
 import { ApiError, rangeToJson } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
-import { allowsEverything, allowsKey, allowsRange, isPrefixGrant, toGrant } from "./policies/grants.ts";
+import {
+  allowsEverything,
+  allowsKey,
+  allowsRange,
+  isPrefixGrant,
+  toGrant,
+} from "./policies/grants.ts";
 import { relativeRange } from "./policies/namespaces.ts";
 import { findTenants, tenantPrefixOf } from "./policies/tenants.ts";
 import { principalsOf, type VerifiedIdentity, type Verifier } from "./tokens/verifier.ts";

@@ -172,10 +172,10 @@ export {
   LAST,
   merged,
   overlaps,
+  overlapsAny,
   prefixInterval,
   subtract,
   toBound,
-  overlapsAny,
   toInterval,
 } from "./shard/intervals.ts";
 export {

@@ -100,7 +100,15 @@ function drawLeaseCommand(draw: Draw, revision: number): Command {
     return { type: "grantLease", lease, ttlMs: draw(2 ** 40), owner: `o${draw(9)}`, leasesMax };
   }
   if (kind === 4) {
-    const limited = revision % 2 === 0 ? {} : { intervals: [{ start: "\0", end: "\x01" }, { start: "a", end: "b" }] };
+    const limited =
+      revision % 2 === 0
+        ? {}
+        : {
+            intervals: [
+              { start: "\0", end: "\x01" },
+              { start: "a", end: "b" },
+            ],
+          };
     return { type: "revokeLease", lease, ...limited };
   }
   const term = 1 + Math.floor(revision / 100) + draw(2);

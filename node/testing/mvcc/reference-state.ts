@@ -454,6 +454,11 @@ export function inRange(
   return [...keys].filter((key) => key >= start && (end === "" || key < end)).toSorted();
 }
 
-function areWithin(keys: readonly string[], intervals?: readonly { start: string; end: string }[]): boolean {
-  return keys.every((key) => intervals?.some(({ start, end }) => start <= key && key < end) ?? true);
+function areWithin(
+  keys: readonly string[],
+  intervals?: readonly { start: string; end: string }[],
+): boolean {
+  return keys.every(
+    (key) => intervals?.some(({ start, end }) => start <= key && key < end) ?? true,
+  );
 }

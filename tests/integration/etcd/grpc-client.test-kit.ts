@@ -1,7 +1,8 @@
 /** A gRPC client that sends exactly the given messages, to etcd or to a node. */
-import * as auth from "@kvcluster/protocol/etcd-auth";
+
 import { type ClientHttp2Session, connect } from "node:http2";
 import * as etcd from "@kvcluster/protocol/etcd";
+import * as auth from "@kvcluster/protocol/etcd-auth";
 import * as locks from "@kvcluster/protocol/etcd-locks";
 import { TestCall } from "../../../node/testing/api/grpc/etcd.ts";
 
@@ -15,15 +16,30 @@ export interface Methods {
   UserGet: [Of<typeof auth.AuthUserGetRequest>, Of<typeof auth.AuthUserGetResponse>];
   UserList: [Of<typeof auth.AuthUserListRequest>, Of<typeof auth.AuthUserListResponse>];
   UserDelete: [Of<typeof auth.AuthUserDeleteRequest>, Of<typeof auth.AuthUserDeleteResponse>];
-  UserChangePassword: [Of<typeof auth.AuthUserChangePasswordRequest>, Of<typeof auth.AuthUserChangePasswordResponse>];
-  UserGrantRole: [Of<typeof auth.AuthUserGrantRoleRequest>, Of<typeof auth.AuthUserGrantRoleResponse>];
-  UserRevokeRole: [Of<typeof auth.AuthUserRevokeRoleRequest>, Of<typeof auth.AuthUserRevokeRoleResponse>];
+  UserChangePassword: [
+    Of<typeof auth.AuthUserChangePasswordRequest>,
+    Of<typeof auth.AuthUserChangePasswordResponse>,
+  ];
+  UserGrantRole: [
+    Of<typeof auth.AuthUserGrantRoleRequest>,
+    Of<typeof auth.AuthUserGrantRoleResponse>,
+  ];
+  UserRevokeRole: [
+    Of<typeof auth.AuthUserRevokeRoleRequest>,
+    Of<typeof auth.AuthUserRevokeRoleResponse>,
+  ];
   RoleAdd: [Of<typeof auth.AuthRoleAddRequest>, Of<typeof auth.AuthRoleAddResponse>];
   RoleGet: [Of<typeof auth.AuthRoleGetRequest>, Of<typeof auth.AuthRoleGetResponse>];
   RoleList: [Of<typeof auth.AuthRoleListRequest>, Of<typeof auth.AuthRoleListResponse>];
   RoleDelete: [Of<typeof auth.AuthRoleDeleteRequest>, Of<typeof auth.AuthRoleDeleteResponse>];
-  RoleGrantPermission: [Of<typeof auth.AuthRoleGrantPermissionRequest>, Of<typeof auth.AuthRoleGrantPermissionResponse>];
-  RoleRevokePermission: [Of<typeof auth.AuthRoleRevokePermissionRequest>, Of<typeof auth.AuthRoleRevokePermissionResponse>];
+  RoleGrantPermission: [
+    Of<typeof auth.AuthRoleGrantPermissionRequest>,
+    Of<typeof auth.AuthRoleGrantPermissionResponse>,
+  ];
+  RoleRevokePermission: [
+    Of<typeof auth.AuthRoleRevokePermissionRequest>,
+    Of<typeof auth.AuthRoleRevokePermissionResponse>,
+  ];
   Range: [etcd.RangeRequest, etcd.RangeResponse];
   /** The response is that of all messages of the stream, merged. */
   RangeStream: [etcd.RangeRequest, etcd.RangeResponse];
@@ -63,15 +79,27 @@ const methods: {
   UserGet: [AUTH, auth.AuthUserGetRequest, auth.AuthUserGetResponse],
   UserList: [AUTH, auth.AuthUserListRequest, auth.AuthUserListResponse],
   UserDelete: [AUTH, auth.AuthUserDeleteRequest, auth.AuthUserDeleteResponse],
-  UserChangePassword: [AUTH, auth.AuthUserChangePasswordRequest, auth.AuthUserChangePasswordResponse],
+  UserChangePassword: [
+    AUTH,
+    auth.AuthUserChangePasswordRequest,
+    auth.AuthUserChangePasswordResponse,
+  ],
   UserGrantRole: [AUTH, auth.AuthUserGrantRoleRequest, auth.AuthUserGrantRoleResponse],
   UserRevokeRole: [AUTH, auth.AuthUserRevokeRoleRequest, auth.AuthUserRevokeRoleResponse],
   RoleAdd: [AUTH, auth.AuthRoleAddRequest, auth.AuthRoleAddResponse],
   RoleGet: [AUTH, auth.AuthRoleGetRequest, auth.AuthRoleGetResponse],
   RoleList: [AUTH, auth.AuthRoleListRequest, auth.AuthRoleListResponse],
   RoleDelete: [AUTH, auth.AuthRoleDeleteRequest, auth.AuthRoleDeleteResponse],
-  RoleGrantPermission: [AUTH, auth.AuthRoleGrantPermissionRequest, auth.AuthRoleGrantPermissionResponse],
-  RoleRevokePermission: [AUTH, auth.AuthRoleRevokePermissionRequest, auth.AuthRoleRevokePermissionResponse],
+  RoleGrantPermission: [
+    AUTH,
+    auth.AuthRoleGrantPermissionRequest,
+    auth.AuthRoleGrantPermissionResponse,
+  ],
+  RoleRevokePermission: [
+    AUTH,
+    auth.AuthRoleRevokePermissionRequest,
+    auth.AuthRoleRevokePermissionResponse,
+  ],
   Range: [KV, etcd.RangeRequest, etcd.RangeResponse],
   RangeStream: [
     KV,

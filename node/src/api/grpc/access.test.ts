@@ -1,5 +1,5 @@
 /** Tests who may call which method. Both tests use the server's own list, so none is missed. */
-import { userMethods } from "../etcd/users.ts";
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Grant } from "@kvcluster/protocol";
@@ -7,6 +7,7 @@ import type { Message } from "@kvcluster/protocol/etcd";
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, changedAt, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { etcdMethods } from "../etcd/index.ts";
+import { userMethods } from "../etcd/users.ts";
 import { withReflection } from "./reflection.ts";
 
 function nameOf(path: string): string {

@@ -133,7 +133,10 @@ export function effectiveRules(
   const policies = rules.policies.policies.flatMap((policy): PolicyInForce[] => {
     if (claims !== null && !matchesPolicy(policy, claims)) return [];
     const { name, match, namespace, limits } = policy;
-    const scope = claims === null ? [namespace] : [userOf(rules, claims)?.namespace, ...namespacesOfPolicies(rules.policies, claims)];
+    const scope =
+      claims === null
+        ? [namespace]
+        : [userOf(rules, claims)?.namespace, ...namespacesOfPolicies(rules.policies, claims)];
     const grants = policy.grants.filter(
       (grant) =>
         action === null || confine([grant], scope).grants.some((one) => allows(one, action)),

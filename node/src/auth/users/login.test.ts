@@ -1,4 +1,3 @@
-import { directoryOf } from "../../../testing/auth/users.ts";
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -10,6 +9,7 @@ import {
   makeSecret,
   signToken,
 } from "../../../testing/auth/auth.ts";
+import { directoryOf } from "../../../testing/auth/users.ts";
 import { openAuth } from "../auth.ts";
 import { Pace } from "./pace.ts";
 

@@ -10,7 +10,13 @@ import { finishSegment, partFormat, writeEntry } from "../../archive/objects.ts"
 import { ArchiveError } from "../../archive/ports.ts";
 import { ByteWriter, encode } from "../../codec/index.ts";
 import { type Command, decodeRecord, toRevision, valueBytes } from "../../kv/index.ts";
-import { type Engine, EngineReader, NO_ORIGIN, recordPages, StateMachine } from "../../mvcc/index.ts";
+import {
+  type Engine,
+  EngineReader,
+  NO_ORIGIN,
+  recordPages,
+  StateMachine,
+} from "../../mvcc/index.ts";
 import { ArchivedState, type ArchivedStateOptions } from "./archived-state.ts";
 
 const LATEST = { type: "latest" } as const;

@@ -12,7 +12,6 @@
  * NewerVersionError means that the command is intact but needs a newer version.
  */
 
-import { intervalFormat } from "./shard.ts";
 import {
   ByteReader,
   ByteWriter,
@@ -53,6 +52,7 @@ import { shardStepFormat, stampFormat } from "./ledger.ts";
 import { writeU64 } from "./record.ts";
 import { failureFormat } from "./result.ts";
 import { settingsChangeFormat } from "./settings.ts";
+import { intervalFormat } from "./shard.ts";
 import { transactionBytes, transactionFields } from "./transaction.ts";
 
 const condition = union<Condition>({ none: {}, absent: {}, exists: {}, modRevision: { revision } });
@@ -233,7 +233,10 @@ export function commandBytes(command: Command): number {
     case "grantLease":
       return FIELDS_BYTES + command.owner.length;
     case "revokeLease":
-      return (command.intervals ?? []).reduce((sum, { start, end }) => sum + 8 + start.length + end.length, FIELDS_BYTES);
+      return (command.intervals ?? []).reduce(
+        (sum, { start, end }) => sum + 8 + start.length + end.length,
+        FIELDS_BYTES,
+      );
     case "idempotent":
       return FIELDS_BYTES + (command.mark.key?.length ?? 0) + commandBytes(command.command);
     case "stamped":

@@ -146,7 +146,8 @@ export class Keys {
     if (namespace !== null && request.type === "compact") {
       return this.#toResult(request, await this.#skipCompaction(caller, request.revision));
     }
-    const write: Write = namespace === null ? request : toFullWrite(namespace, request, this.#limits);
+    const write: Write =
+      namespace === null ? request : toFullWrite(namespace, request, this.#limits);
     checkSizes(write, this.#limits);
     const replica = this.#gate.authorize(caller, permissionsFor(write));
     const leases = leasesOf(write);

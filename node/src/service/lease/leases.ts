@@ -17,8 +17,8 @@ import { ClientWindows } from "../limits/client-windows.ts";
 import { type Clients, clientKey } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import { CHOSEN_LEASES_END, namespaceOf } from "../namespace/namespace.ts";
-import { decodeOwner, encodeOwner, isCreatedIn } from "./owner.ts";
 import { KeySet } from "./key-set.ts";
+import { decodeOwner, encodeOwner, isCreatedIn } from "./owner.ts";
 import {
   findDenial,
   type LeasedKeys,

@@ -7,8 +7,8 @@
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
 import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
-import { decodeOwner } from "./owner.ts";
 import type { KeySet } from "./key-set.ts";
+import { decodeOwner } from "./owner.ts";
 
 /** A lease that a request uses, and the key that the request attaches to it, if any. */
 export interface LeaseUse {

@@ -18,7 +18,14 @@ const STEPS = isLong ? 10_000 : 300;
 const OPTIONS = { timeout: 3_600_000 };
 const ROLES = ["one", "one", "two", "two", "é", "root", ""];
 /** The keys differ, since etcd can list a range twice if another one has the same key. */
-const RANGES = [["a", "c"], ["c", "e"], ["b", ""], ["d", "\0"], ["z", "y"], ["", "a"]] as const;
+const RANGES = [
+  ["a", "c"],
+  ["c", "e"],
+  ["b", ""],
+  ["d", "\0"],
+  ["z", "y"],
+  ["", "a"],
+] as const;
 
 type Step = { [M in keyof Methods]: readonly [M, Methods[M][0]] }[keyof Methods];
 
@@ -29,7 +36,9 @@ function adminStep(random: Random): Step {
   const spare = name === "app" ? "other" : name;
   const [start, end] = random.pick(RANGES);
   const range = { key: bytes(start), rangeEnd: bytes(end) };
-  const perm = random.chance(0.05) ? undefined : { ...range, permType: random.pick([0, 1, 2] as const) };
+  const perm = random.chance(0.05)
+    ? undefined
+    : { ...range, permType: random.pick([0, 1, 2] as const) };
   const grant: Step = ["RoleGrantPermission", { name: role, perm }];
   const password = { password: "", hashedPassword: "" };
   return random.pick<Step>([
@@ -75,7 +84,8 @@ function outcomeOf(client: GrpcClient, [method, request]: Step): Promise<string>
 
 async function compare(t: TestContext, nodes: readonly TestNode[], adminToken: string) {
   using clients = new DisposableStack();
-  const connect = (url: string, token = "") => clients.use(new GrpcClient(url, { ...(token && { token }), "grpc-timeout": "60S" }));
+  const connect = (url: string, token = "") =>
+    clients.use(new GrpcClient(url, { ...(token && { token }), "grpc-timeout": "60S" }));
   /** Adds the users, and returns their clients for each URL. */
   const prepare = async (urls: readonly string[], token: string) => {
     const setup = connect(urls[0] ?? "", token);
@@ -90,10 +100,16 @@ async function compare(t: TestContext, nodes: readonly TestNode[], adminToken: s
     return { root: await logIn("root"), app: await logIn("app") };
   };
   const etcd = await prepare([(await startEtcd(t)).url], "");
-  const ours = await prepare(nodes.map(({ etcdAddress }) => `http://${etcdAddress}`), adminToken);
+  const ours = await prepare(
+    nodes.map(({ etcdAddress }) => `http://${etcdAddress}`),
+    adminToken,
+  );
   const random = new Random(seed);
   for (let count = 0; count < STEPS; count += 1) {
-    for (const [who, step] of [["root", adminStep(random)], ["app", userStep(random)]] as const) {
+    for (const [who, step] of [
+      ["root", adminStep(random)],
+      ["app", userStep(random)],
+    ] as const) {
       const calls = [ours, etcd].map((store) => outcomeOf(random.pick(store[who]), step));
       const [actual, expected] = await Promise.all(calls);
       assert.equal(actual, expected, `seed ${seed}, ${who}: ${inspect(step, { depth: 3 })}`);
@@ -104,7 +120,9 @@ async function compare(t: TestContext, nodes: readonly TestNode[], adminToken: s
 test(
   `${STEPS} random calls of the Auth API have the same responses and effects as in etcd`,
   OPTIONS,
-  onCluster(async (cluster, t) => await compare(t, cluster.nodes, await cluster.adminToken()), { servesEtcd: true }),
+  onCluster(async (cluster, t) => await compare(t, cluster.nodes, await cluster.adminToken()), {
+    servesEtcd: true,
+  }),
 );
 
 test("so do they on two shards", OPTIONS, async (t) => {

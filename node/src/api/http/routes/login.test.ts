@@ -21,7 +21,11 @@ test("a login ignores any token sent with it, and counts against the user's requ
     `--auth.policiesFile=${directory.write("policies", file)}`,
     "--auth.tokenLifetimeMaxMs=60000",
   );
-  await api.send({ method: "PUT", url: "/v1/users/app", payload: { passwords: [hash], roles: [] } });
+  await api.send({
+    method: "PUT",
+    url: "/v1/users/app",
+    payload: { passwords: [hash], roles: [] },
+  });
   const request = { ...login, payload: { name: "app", password } };
   const [first, second] = await Promise.all([api.send(request), api.send(request)]);
   assert.equal(first.json().ttlMs, 60_000);

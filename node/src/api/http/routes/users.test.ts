@@ -17,18 +17,28 @@ function put(api: TestApi, path: string, payload: object) {
 }
 
 /** Adds a user with a role of the same name, and returns a function that sends its requests. */
-async function addUser(api: TestApi, name: string, { permissions, ...fields }: { permissions: readonly Permission[]; namespace?: string }) {
+async function addUser(
+  api: TestApi,
+  name: string,
+  { permissions, ...fields }: { permissions: readonly Permission[]; namespace?: string },
+) {
   await put(api, `roles/${name}`, { permissions });
   await put(api, `users/${name}`, { passwords: [first.hash], roles: [name], ...fields });
   const payload = { name, password: first.password };
   const { token } = (await api.send({ method: "POST", url: "/v1/login", payload })).json();
   return (method: "GET" | "PUT" | "POST" | "DELETE", path: string, body?: string | object) =>
-    api.send({ method, url: `/v1/${path}`, headers: { authorization: `Bearer ${token}` }, ...(body && { payload: body }) });
+    api.send({
+      method,
+      url: `/v1/${path}`,
+      headers: { authorization: `Bearer ${token}` },
+      ...(body && { payload: body }),
+    });
 }
 
 test("a repeated PUT writes nothing, and passwords are kept by omission or by ID", async () => {
   await using api = await makeApi();
-  const idsAfter = async (user: object) => (await put(api, "users/a%2Fb", { roles: [], ...user })).json().passwordIds;
+  const idsAfter = async (user: object) =>
+    (await put(api, "users/a%2Fb", { roles: [], ...user })).json().passwordIds;
   const [one, two] = [passwordId(first.hash), passwordId(second.hash)];
   assert.deepEqual(await idsAfter({ passwords: [first.hash] }), [one]);
   assert.deepEqual(await idsAfter({ passwords: [first.hash] }), [one]);
@@ -36,8 +46,13 @@ test("a repeated PUT writes nothing, and passwords are kept by omission or by ID
   assert.equal(api.node.memory.proposals, 1);
   assert.deepEqual(await idsAfter({ passwords: [second.hash, one] }), [two, one]);
   assert.deepEqual(await idsAfter({ passwords: [] }), []);
-  assert.equal(problemOf(await put(api, "users/a%2Fb", { roles: [], passwords: [one] })).code, "INVALID_BODY");
-  assert.deepEqual((await api.send({ url: "/v1/users" })).json().users, [{ name: "a/b", passwordIds: [], roles: [] }]);
+  assert.equal(
+    problemOf(await put(api, "users/a%2Fb", { roles: [], passwords: [one] })).code,
+    "INVALID_BODY",
+  );
+  assert.deepEqual((await api.send({ url: "/v1/users" })).json().users, [
+    { name: "a/b", passwordIds: [], roles: [] },
+  ]);
 });
 
 test("users take no revision, aren't keys, and are stored and audited without readable hashes", async () => {
@@ -66,8 +81,16 @@ test("a request may span a role's ranges, but no gap between them", async () => 
       { key: "p/", prefix: true, verbs },
     ],
   });
-  const statuses = [await send("GET", "kv?start=b&end=e"), await send("GET", "kv?start=b&end=g"), await send("PUT", "kv/d", "x"), await send("PUT", "kv/f0", "x")];
-  assert.deepEqual(statuses.map(({ statusCode }) => statusCode), [200, 403, 403, 403]);
+  const statuses = [
+    await send("GET", "kv?start=b&end=e"),
+    await send("GET", "kv?start=b&end=g"),
+    await send("PUT", "kv/d", "x"),
+    await send("PUT", "kv/f0", "x"),
+  ];
+  assert.deepEqual(
+    statuses.map(({ statusCode }) => statusCode),
+    [200, 403, 403, 403],
+  );
   const { grants, ranges } = (await send("GET", "access")).json();
   assert.deepEqual(grants, [{ prefix: "p/", verbs }]);
   assert.deepEqual(ranges[0], { key: "a", end: "e", verbs: ["read"] });
@@ -81,7 +104,10 @@ test("a permission on one key gives no rights on the leases of longer keys", asy
   await using api = await makeApi();
   const narrow = await addUser(api, "narrow", { permissions: [{ key: "a", verbs }] });
   const other = await addUser(api, "other", { permissions: [{ key: "ab", end: "c", verbs }] });
-  for (const [owner, stranger, key] of [[narrow, other, "a"], [other, narrow, "ab"]] as const) {
+  for (const [owner, stranger, key] of [
+    [narrow, other, "a"],
+    [other, narrow, "ab"],
+  ] as const) {
     const { id } = (await owner("POST", "leases", { ttlMs: 60_000 })).json();
     assert.equal((await stranger("DELETE", `leases/${id}`)).statusCode, 403);
     assert.ok((await owner("PUT", `kv/${key}?lease=${id}`, "x")).statusCode < 300);
@@ -141,9 +167,13 @@ test("concurrent changes through two nodes are all kept", async () => {
 
 test("users and roles are limited in number and size", async () => {
   await using api = await makeApi();
-  const many = Array.from({ length: PERMISSIONS_PER_ROLE_MAX + 1 }, (_, at) => ({ key: `${at}`, verbs }));
+  const many = Array.from({ length: PERMISSIONS_PER_ROLE_MAX + 1 }, (_, at) => ({
+    key: `${at}`,
+    verbs,
+  }));
   assert.equal(problemOf(await put(api, "roles/a", { permissions: many })).code, "TOO_MANY_USERS");
   const permissions = [{ key: "k".repeat(Math.ceil(DIRECTORY_BYTES_MAX / 3)), verbs }];
-  for (const name of ["a", "b"]) assert.equal((await put(api, `roles/${name}`, { permissions })).statusCode, 200);
+  for (const name of ["a", "b"])
+    assert.equal((await put(api, `roles/${name}`, { permissions })).statusCode, 200);
   assert.equal(problemOf(await put(api, "roles/c", { permissions })).code, "TOO_MANY_USERS");
 });

@@ -200,7 +200,9 @@ export const userRoutes: readonly Route[] = [
     mutates: true,
     jsonBytesMax: BODY_BYTES_MAX,
     partsLimit: () => ({
- partsMax: ROLE_PARTS_MAX, tooMany: () => new ApiError("TOO_MANY_USERS", "the role has too many permissions") }),
+      partsMax: ROLE_PARTS_MAX,
+      tooMany: () => new ApiError("TOO_MANY_USERS", "the role has too many permissions"),
+    }),
     schema: {
       summary: "Create or replace a role",
       params,
