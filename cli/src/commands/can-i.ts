@@ -1,7 +1,7 @@
 /** `kv can-i`: whether a token may do something, and which rule decides it. */
 
 import type { KVStoreClient } from "@kvcluster/client";
-import type { AccessRules, Claims, Grant, PolicyInForce, Verb } from "@kvcluster/protocol";
+import type { AccessRules, Claims, Grant, JsonRange, PolicyInForce, Verb } from "@kvcluster/protocol";
 import type { Command } from "commander";
 import { CommandFailedError, exitCodes, UsageError } from "../exit-codes.ts";
 import { actionOf, type Session, show } from "../session.ts";

@@ -161,7 +161,6 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
   service.userSync.start();
-  service.logins.start();
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
   return {
     httpAddress: servers.httpAddress,
@@ -350,6 +349,7 @@ async function startServers(
   { config, log }: NodeProcessSetup,
   { service, auth, metrics }: ServerParts,
 ): Promise<Servers & { readonly httpAddress: string }> {
+  service.logins.start();
   const { certificate } = auth;
   const api = createHttpServer({ service, config, metrics, logger: log, certificate });
   const { host, port } = listenAddress(config.listen.metrics);
