@@ -117,7 +117,7 @@ export const archiveBugs: readonly Mutant[] = [
     edits: [
       {
         file: "archive/history.ts",
-        find: 'isAhead ? "branch" : "continue"',
+        find: 'isAhead || isRolledBack ? "branch" : "continue"',
         replace: '"continue"',
       },
     ],
