@@ -1,6 +1,6 @@
 /** `kv export` and `kv import` transfer keys as JSON lines. `kv history` shows past versions. */
 
-import type { BatchItem, Entry, KeyRange } from "@kvcluster/client";
+import type { BatchItem, Entry, KeyRange, KVStoreClient } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { NotFoundError, UsageError } from "../exit-codes.ts";
@@ -13,6 +13,7 @@ import { parseBatchLine } from "./batch-input.ts";
 import { countOnce } from "./inspect.ts";
 import { rangeOf, toDocument } from "./key-value.ts";
 import { withStops } from "./lock.ts";
+import { addObjectFlags, type ObjectFlags, objectPrinterFor } from "./object-flags.ts";
 
 /** Size limits of one import request, low enough for any node to accept. */
 const BATCH_ITEMS_MAX = 128;
@@ -133,9 +134,17 @@ async function importLines(session: Session, flags: ImportFlags): Promise<void> 
   await progress.end();
 }
 
-interface HistoryFlags {
+interface HistoryFlags extends ObjectFlags {
   readonly limit: string;
   readonly revision?: string;
+}
+
+/** Reads an older version. Returns null if it was compacted. */
+async function readAt(client: KVStoreClient, key: string, revision: number): Promise<Entry | null> {
+  return await client.get(key, { revision }).catch((error: unknown) => {
+    if (error instanceof KVClientError && error.code === "REVISION_COMPACTED") return null;
+    throw error;
+  });
 }
 
 /** Prints a key's versions, newest first, back to when the key was created. */
@@ -145,31 +154,28 @@ async function showHistory(
   flags: HistoryFlags,
 ): Promise<void> {
   const limit = parseCount(flags.limit, "--limit");
-  let at = flags.revision === undefined ? null : parseCount(flags.revision, "--revision");
+  const at = flags.revision === undefined ? null : parseCount(flags.revision, "--revision");
+  const isDecoded = session.format !== "json" && session.format !== "value";
   await session.withClient(async (client) => {
-    for (let versions = 0; versions < limit; versions += 1) {
-      const entry = await client
-        .get(key, at === null ? {} : { revision: at })
-        .catch((error: unknown) => {
-          const isCompacted = error instanceof KVClientError && error.code === "REVISION_COMPACTED";
-          if (versions === 0 || !isCompacted) throw error;
-          return null;
-        });
-      if (entry === null && versions === 0) {
-        const hint = "if it was deleted, use --revision with an earlier revision";
-        throw new NotFoundError(`no such key: ${key}; ${hint}`);
+    let entry = await client.get(key, at === null ? {} : { revision: at });
+    if (entry === null) {
+      const hint = "if it was deleted, use --revision with an earlier revision";
+      throw new NotFoundError(`no such key: ${key}; ${hint}`);
+    }
+    for (let versions = 0; entry !== null && versions < limit; versions += 1) {
+      const { modRevision, createRevision, value }: Entry = entry;
+      const isFirst = modRevision === createRevision;
+      const before: Entry | null = isFirst ? null : await readAt(client, key, modRevision - 1);
+      const printer = isDecoded ? await objectPrinterFor(session, [entry], flags) : null;
+      if (!(await printer?.printVersion(entry, before))) {
+        await session.print(toDocument(entry, false), `${modRevision}\t${show(value)}`);
       }
-      if (entry === null) {
-        if (!session.wantsDocuments) await session.note("older versions are compacted");
-        return;
-      }
-      const { modRevision, createRevision, value } = entry;
-      await session.print(toDocument(entry, false), `${modRevision}\t${show(value)}`);
-      if (modRevision === createRevision) return;
-      at = modRevision - 1;
+      if (isFirst) return;
+      entry = before;
     }
     if (session.wantsDocuments) return;
-    await session.note("there are older versions; --limit shows more of them");
+    const more = "there are older versions; --limit shows more of them";
+    await session.note(entry === null ? "older versions are compacted" : more);
   });
 }
 
@@ -190,9 +196,11 @@ export function addDataCommands(program: Command, streams: CliStreams): void {
     .description("import the output of kv export from standard input; other keys are kept")
     .option("--from-line <n>", "continue an import that failed")
     .action(actionOf(streams, importKeys));
-  program
-    .command("history <key>")
-    .description("print the versions of a key since it was created, newest first")
+  addObjectFlags(program.command("history <key>"))
+    .description(
+      "print the versions of a key since it was created, newest first.\n" +
+        "For Kubernetes' objects, print what changed and when.",
+    )
     .option("--limit <n>", "at most n versions", "20")
     .option("--revision <n>", "as of this revision, such as before the key was deleted")
     .action(actionOf(streams, showHistory));

@@ -8,9 +8,9 @@ import type { Entry, KVStoreClient } from "@kvcluster/client";
 import { KVClientError, textOf } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { ConditionFailedError, UsageError } from "../exit-codes.ts";
+import { printDiff } from "../output/print-diff.ts";
 import { actionOf, type Session } from "../session.ts";
 import type { CliStreams } from "../streams.ts";
-import { printDiff } from "./inspect.ts";
 
 /** Returns a value as text. @throws UsageError for bytes that an editor would damage */
 function editableText(entry: Entry | null): string {

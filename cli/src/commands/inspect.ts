@@ -4,12 +4,13 @@ import type { KVStoreClient, ListOptions } from "@kvcluster/client";
 import { textOf } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { NotFoundError, UsageError } from "../exit-codes.ts";
-import { escapeControls } from "../output/yaml.ts";
+import { printDiff } from "../output/print-diff.ts";
 import { PREFIX_OPTION } from "../prefix-argument.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
 import { parseCount } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 import { rangeOf } from "./key-value.ts";
+import { addObjectFlags, type ObjectFlags, objectPrinterFor } from "./object-flags.ts";
 
 interface RangeFlags {
   readonly prefix?: string;
@@ -121,38 +122,24 @@ async function tree(
   });
 }
 
-/** Prints a diff of two values. @param after null if the key was deleted or isn't text */
-export async function printDiff(
-  session: Session,
-  before: string,
-  after: string | null,
-): Promise<void> {
-  const { diffLines, withContext } = await import("../output/line-diff.ts");
-  for (const line of withContext(diffLines(before, after ?? ""))) {
-    // A value must not send commands to the terminal.
-    const text = escapeControls(line?.text ?? "");
-    if (line === null) await session.printLine(session.paint("dim", "…"));
-    else if (line.type === "same") await session.printLine(`  ${text}`);
-    else if (line.type === "added") await session.printLine(session.paint("green", `+ ${text}`));
-    else await session.printLine(session.paint("red", `- ${text}`));
-  }
-}
-
-async function diff(session: Session, words: readonly string[]): Promise<void> {
+async function diff(session: Session, words: readonly string[], flags: ObjectFlags): Promise<void> {
   const [key = "", ...revisions] = words;
   const [from = 0, to = 0] = revisions.map((text) => parseCount(text, "the revision"));
-  const [before, after] = await session.withClient((client) =>
+  const [before = null, after = null] = await session.withClient((client) =>
     Promise.all([from, to].map((revision) => client.get(key, { revision }))),
   );
-  if (before == null && after == null) {
+  if (before === null && after === null) {
     throw new NotFoundError(`there was no key ${key} at revision ${from} or ${to}`);
   }
-  const texts = [before, after].map((entry) => (entry == null ? "" : textOf(entry.value)));
-  const [old, now] = texts;
+  const printer = await objectPrinterFor(session, [before, after], flags);
+  const objects = await printer?.textsOf(before, after);
+  const [old, now] = objects ?? [before, after].map((entry) => (entry ? textOf(entry.value) : ""));
   if (old == null || now == null) throw new UsageError("the values aren't text");
   if (session.wantsDocuments) {
     const { diffLines } = await import("../output/line-diff.ts");
     await session.printDocument({ key, from, to, changes: diffLines(old, now) });
+  } else if (printer && objects) {
+    await printer.printChanges(old, now);
   } else {
     await printDiff(session, old, now);
   }
@@ -178,8 +165,7 @@ export function addInspectCommands(program: Command, streams: CliStreams): void 
     .option("--revision <n>", "as of this revision")
     .addHelpText("after", "\nExample:\n  kv tree app/ --depth 1")
     .action(actionOf(streams, tree));
-  program
-    .command("diff <key> <revision1> <revision2>")
+  addObjectFlags(program.command("diff <key> <revision1> <revision2>"))
     .description("show what changed in a value; kv history has its revisions")
     .addHelpText("after", "\nExample:\n  kv diff app/config.json 17 42")
     .action(actionOf(streams, diff));

@@ -17,6 +17,7 @@ import { actionOf, jsonBytes, type Session, show } from "../session.ts";
 import { assertNamed, parseCount, parseLeaseId, parseMs } from "../settings.ts";
 import { type CliStreams, readAll } from "../streams.ts";
 import { parseBatchLines, parseBatchWords } from "./batch-input.ts";
+import { addObjectFlags, type ObjectFlags, objectPrinterFor } from "./object-flags.ts";
 import { parseTransactionJson, parseTransactionWords } from "./transaction-input.ts";
 
 interface ConditionFlags {
@@ -42,7 +43,7 @@ interface DeleteFlags extends RangeFlags {
   readonly yes?: boolean;
 }
 
-interface ListFlags extends ReadFlags, RangeFlags {
+interface ListFlags extends ReadFlags, RangeFlags, ObjectFlags {
   readonly limit?: string;
   readonly keysOnly?: boolean;
 }
@@ -116,26 +117,36 @@ async function get(
   }
   const entry = await session.withClient((client) => client.get(key, readOptionsOf(flags)));
   if (entry === null) throw new NotFoundError(`no such key: ${key}${prefixHint(key)}`);
-  if (session.format === null || session.format === "value") await session.printBytes(entry.value);
-  else await printEntries(session, [entry], { keysOnly: false });
+  if (session.format !== null && session.format !== "value") {
+    return await printEntries(session, [entry], flags);
+  }
+  // A pipe gets the exact bytes, unless a flag asks for the decoded object.
+  const isAsked = session.isTerminal || flags.showSecrets || flags.showManagedFields;
+  const isDecoded = session.format === null && isAsked;
+  const printer = isDecoded ? await objectPrinterFor(session, [entry], flags) : null;
+  if (!(await printer?.print(entry))) await session.printBytes(entry.value);
 }
 
 /** Prints keys and values: as a table on a terminal, and otherwise as tab-separated lines. */
-export async function printEntries(
+async function printEntries(
   session: Session,
   entries: readonly Entry[],
-  { keysOnly }: { readonly keysOnly: boolean },
+  { keysOnly = false, ...flags }: ListFlags,
 ): Promise<void> {
   const format = session.format ?? (session.isTerminal ? "table" : null);
+  const isDecoded = format === "table" || format === "yaml";
+  const printer = isDecoded ? await objectPrinterFor(session, entries, flags) : null;
   if (format === "table") {
     const head = keysOnly ? ["REVISION", "KEY"] : ["REVISION", "KEY", "VALUE"];
-    const rows = entries.map(({ modRevision, key, value }) => {
-      return [String(modRevision), session.showKey(key), ...(keysOnly ? [] : [show(value)])];
+    const rows = entries.map((entry) => {
+      const value = keysOnly ? [] : [printer?.summarize(entry) ?? show(entry.value)];
+      return [String(entry.modRevision), session.showKey(entry.key), ...value];
     });
     if (rows.length > 0) await session.printTable([head, ...rows]);
     return;
   }
   for (const entry of entries) {
+    if (await printer?.print(entry)) continue;
     const [key, value] = [session.showKey(entry.key), show(entry.value)];
     const line = keysOnly ? key : `${key}\t${value}`;
     await session.print(toDocument(entry, keysOnly), line, keysOnly ? key : value);
@@ -218,7 +229,7 @@ async function list(session: Session, _words: readonly string[], flags: ListFlag
   await session.withClient(async (client) => {
     let hasMore = false;
     for await (const page of client.pages(options)) {
-      await printEntries(session, page.entries, { keysOnly });
+      await printEntries(session, page.entries, flags);
       hasMore = page.continue !== null;
     }
     if (!hasMore || session.wantsDocuments) return;
@@ -333,17 +344,18 @@ function addWrites(program: Command, streams: CliStreams): void {
 }
 
 function addReads(program: Command, streams: CliStreams): void {
-  program
-    .command("get [key]")
-    .description("print a value, byte for byte; --json shows its revisions too")
+  addObjectFlags(program.command("get [key]"))
+    .description(
+      "print a value, byte for byte; --json shows its revisions too.\n" +
+        "On a terminal and with -o yaml, Kubernetes' objects are decoded.",
+    )
     .option(...PREFIX_OPTION)
     .option("--limit <n>", "with --prefix: at most n keys")
     .option("--keys-only", "with --prefix: without the values")
     .option("--revision <n>", "as of this revision")
     .option("--stale", "read from the node's own state, which may be outdated")
     .action(actionOf(streams, get));
-  program
-    .command("list [prefix]")
+  addObjectFlags(program.command("list [prefix]"))
     .alias("ls")
     .description("print keys and values in key order, all at the same revision")
     .option(...PREFIX_OPTION)

@@ -12,12 +12,21 @@ export function escapeControls(text: string): string {
   return text.replace(CONTROLS, (character) => character.split("").map(escapeUnit).join(""));
 }
 
+interface Layout {
+  readonly sortMapEntries?: boolean;
+  readonly indentSeq?: boolean;
+}
+
 /** Returns a document as YAML, with a final line break. Loads the library on first use. */
-export async function toYaml(value: unknown): Promise<string> {
+export async function toYaml(value: unknown, layout: Layout = {}): Promise<string> {
   // In a bundle, a CommonJS package that is loaded on demand has only a default export.
   const { Document, visit } = (await import("yaml")).default;
   // Quote strings like `no`, which kubectl's YAML 1.1 parser would read as another type.
-  const document = new Document(value, { compat: "yaml-1.1", aliasDuplicateObjects: false });
+  const document = new Document(value, {
+    ...layout,
+    compat: "yaml-1.1",
+    aliasDuplicateObjects: false,
+  });
   visit(document, {
     Scalar(_key, scalar) {
       // Double-quote strings with control characters, as YAML allows escapes only there.
@@ -25,6 +34,8 @@ export async function toYaml(value: unknown): Promise<string> {
       if (typeof text === "string" && escapeControls(text) !== text) scalar.type = "QUOTE_DOUBLE";
     },
   });
-  const lines = document.toString({ lineWidth: 0, doubleQuotedAsJSON: true }).split("\n");
+  const lines = document
+    .toString({ ...layout, lineWidth: 0, doubleQuotedAsJSON: true })
+    .split("\n");
   return lines.map(escapeControls).join("\n");
 }

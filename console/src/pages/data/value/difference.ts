@@ -2,7 +2,7 @@
 import { structuredPatch } from "diff";
 import type { CodeLine } from "../../../components/code-view.tsx";
 import { type ByteString, toText } from "../byte-string.ts";
-import { flattenJson, formatOf, textIn } from "./value-format.ts";
+import { flattenJson, formatOf, isStoredObject, textIn } from "./value-format.ts";
 
 const CONTEXT_LINES = 3;
 /** Maximum changed lines in a diff. The search is quadratic, and could take minutes. */
@@ -21,6 +21,10 @@ export function diffLines(before: ByteString, after: ByteString): readonly CodeL
   const other = formatOf(before);
   const texts = [before, after].map((value) => textIn(value, format === other ? format : "text"));
   const [from = "", to = ""] = texts;
+  return diffTexts(from, to);
+}
+
+export function diffTexts(from: string, to: string): readonly CodeLine[] | null {
   const patch = structuredPatch("", "", from, to, "", "", {
     context: CONTEXT_LINES,
     maxEditLength: CHANGED_LINES_MAX,
@@ -53,6 +57,8 @@ function describeMembers(before: string, after: string): readonly string[] {
 export function describeChange(before: ByteString | null, after: ByteString): string {
   if (before === null) return "created";
   if (before === after) return "same value";
+  // The summary of an object could reveal a Secret.
+  if (isStoredObject(before) || isStoredObject(after)) return "changed";
   const isJson = formatOf(before) === "json" && formatOf(after) === "json";
   const old = isJson ? toText(before) : null;
   const now = isJson ? toText(after) : null;

@@ -10,7 +10,7 @@ import { formatCount } from "../../../components/formats.ts";
 import { lazy } from "../../../components/lazy.tsx";
 import { type ByteString, fromText } from "../byte-string.ts";
 import { type StoredValue, writeKey } from "../stored-key.ts";
-import { DiffView } from "./diff-view.tsx";
+import { BytesDiff } from "./diff-view.tsx";
 import { fromDraft, toDraft } from "./draft-text.ts";
 import { formatOf } from "./value-format.ts";
 
@@ -61,7 +61,7 @@ function Conflict({ latest, mine, onReplace, onClose }: ConflictProps): JSX.Elem
       <p>
         Nothing was overwritten. {latest === null ? "" : "This is what saving yours would change:"}
       </p>
-      {latest === null ? null : <DiffView before={latest.value} after={mine} />}
+      {latest === null ? null : <BytesDiff before={latest.value} after={mine} />}
       <p class="act">
         <button type="button" class="btn" onClick={onClose}>
           Discard mine

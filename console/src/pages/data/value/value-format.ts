@@ -2,8 +2,9 @@
  * Formats values as JSON, YAML, text or hex. The display always has the same tokens as the stored
  * value: numbers aren't rounded, and duplicate names are kept. Pure.
  */
+import { storedFormatOf } from "@kvcluster/protocol/kubernetes-format";
 import type { Language } from "../../../components/highlight.ts";
-import { type ByteString, showBytes, showText, toText } from "../byte-string.ts";
+import { type ByteString, showBytes, showText, toBytes, toText } from "../byte-string.ts";
 
 export type ValueFormat = Language | "hex";
 
@@ -34,6 +35,11 @@ export function formatOf(value: ByteString): ValueFormat {
   if (text === null || text.includes("\0")) return "hex";
   if (isJson(text)) return "json";
   return isYaml(text) ? "yaml" : "text";
+}
+
+/** Reports whether a value looks like one that Kubernetes' API server stored. */
+export function isStoredObject(value: ByteString): boolean {
+  return /^(k8s|\{)/.test(value) && storedFormatOf(toBytes(value)) !== null;
 }
 
 const JSON_TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\]:,]|[^\s{}[\]:,"]+/g;
@@ -176,6 +182,7 @@ function summarizeJson(text: string): string {
 
 /** Formats a value for one line of a table. */
 export function summarize(value: ByteString): string {
+  if (isStoredObject(value)) return "Kubernetes object";
   const begin = value.slice(0, SUMMARY_BYTES_MAX);
   const text = value.length > SUMMARY_BYTES_MAX ? null : toText(value);
   const summary =
