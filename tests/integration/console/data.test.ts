@@ -1,6 +1,7 @@
 /** The data page: finding a key and reading it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { stored } from "../../../protocol/testing/kubernetes-objects.ts";
 import { isLong } from "../../budget.test-kit.ts";
 import { shareCluster } from "../harness/cluster.test-kit.ts";
 import { assertAccessible, assertFits, keepShot, phone } from "./browser.test-kit.ts";
@@ -135,5 +136,31 @@ test(
     await changes.getByLabel("With revision").fill(String(between.revision));
     await changes.getByRole("button", { name: "Compare" }).click();
     await changes.getByText("1 key differs").waitFor();
+  }),
+);
+
+test(
+  "the data page shows Kubernetes' objects as YAML, and masks Secrets until asked",
+  scenario(async (cluster, t) => {
+    const client = cluster.at(cluster.nodes[0] ?? assert.fail("the cluster has no node"));
+    for (const name of ["Secret before", "Secret", "Deployment before", "Deployment"]) {
+      await client.put(`/registry/${name.split(" ")[0]}`, stored(name));
+    }
+    const page = await visitData(t, cluster, { query: "key=/registry/Secret" });
+    const value = page.getByRole("region", { name: "Value" });
+    const difference = page.getByRole("region", { name: "Difference" });
+    await value.getByText("(masked, 7 bytes)").waitFor();
+    await difference.getByText("(masked, 7 bytes, changed)").waitFor();
+    assert.doesNotMatch(await page.content(), new RegExp(`hunter|${btoa("hunter")}`));
+    await assertAccessible(page);
+    await keepShot(page, "data-secret");
+    await page.getByRole("checkbox", { name: "Secret values" }).first().check();
+    await value.getByText(btoa("hunter3")).first().waitFor();
+    await page.getByRole("link", { name: "Deployment" }).click();
+    await difference.getByText("image: nginx:1.28").waitFor();
+    await page.getByText("(from managedFields) by kubectl-set").waitFor();
+    await keepShot(page, "data-deployment");
+    await page.getByRole("checkbox", { name: "Stored bytes" }).check();
+    await value.getByText("6b 38 73 00").waitFor();
   }),
 );
