@@ -6,6 +6,7 @@ import { basename, join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { startBackend } from "../../client/testing/http/backend.ts";
+import { stored } from "../../protocol/testing/kubernetes-objects.ts";
 import { bundle } from "../../scripts/bundle.ts";
 import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 
@@ -78,6 +79,16 @@ test("kv get loads what a request needs, and nothing else", async () => {
     [],
   );
   assert.ok(bytes < GET_BYTES_MAX, `${bytes} bytes`);
+});
+
+test("the bundle loads the decoder when it prints one of Kubernetes' objects", async () => {
+  const node = await startBackend("a");
+  node.behaviour = (_request, response) => {
+    const headers = { etag: '"1"', "x-kv-create-revision": "1", "x-kv-version": "1" };
+    response.writeHead(200, headers).end(stored("ConfigMap"));
+  };
+  const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t" };
+  assert.ok((await loadedBy(["history", "a"], env)).packages.includes("@bufbuild"));
 });
 
 test("the bundle loads the YAML library when it prints YAML", async () => {

@@ -157,14 +157,14 @@ async function showHistory(
   const at = flags.revision === undefined ? null : parseCount(flags.revision, "--revision");
   const isDecoded = session.format !== "json" && session.format !== "value";
   await session.withClient(async (client) => {
-    let entry = await client.get(key, at === null ? {} : { revision: at });
+    let entry: Entry | null = await client.get(key, at === null ? {} : { revision: at });
     if (entry === null) {
       const hint = "if it was deleted, use --revision with an earlier revision";
       throw new NotFoundError(`no such key: ${key}; ${hint}`);
     }
     for (let versions = 0; entry !== null && versions < limit; versions += 1) {
       const { modRevision, createRevision, value }: Entry = entry;
-      const isFirst = modRevision === createRevision;
+      const isFirst: boolean = modRevision === createRevision;
       const before: Entry | null = isFirst ? null : await readAt(client, key, modRevision - 1);
       const printer = isDecoded ? await objectPrinterFor(session, [entry], flags) : null;
       if (!(await printer?.printVersion(entry, before))) {

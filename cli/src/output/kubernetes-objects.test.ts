@@ -38,6 +38,7 @@ test("kv get prints exact bytes for a script, and YAML for a person", async () =
   const { out } = await run("get k -o yaml");
   assert.equal(`---\n${(await run("get k", terminal)).out}`, out);
   assert.match(out, /^---\napiVersion: v1\nbinaryData:\n.*\ndata:\n {2}colour: red\n/);
+  assert.match(out, /\n {2}text: \|\n {4}a\n {4}b ü\n/);
   assert.equal(parse(out).metadata.resourceVersion, "1");
   assert.doesNotMatch(out, /managedFields/);
   assert.match((await run("get k -o yaml --show-managed-fields")).out, /managedFields/);

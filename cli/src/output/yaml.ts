@@ -15,6 +15,8 @@ export function escapeControls(text: string): string {
 interface Layout {
   readonly sortMapEntries?: boolean;
   readonly indentSeq?: boolean;
+  /** If set, a string with line breaks is printed as a block instead of on one line. */
+  readonly blockQuote?: "literal";
 }
 
 /** Returns a document as YAML, with a final line break. Loads the library on first use. */
@@ -30,8 +32,9 @@ export async function toYaml(value: unknown, layout: Layout = {}): Promise<strin
   visit(document, {
     Scalar(_key, scalar) {
       // Double-quote strings with control characters, as YAML allows escapes only there.
-      const { value: text } = scalar;
-      if (typeof text === "string" && escapeControls(text) !== text) scalar.type = "QUOTE_DOUBLE";
+      if (typeof scalar.value !== "string") return;
+      const text = layout.blockQuote ? scalar.value.replaceAll("\n", "") : scalar.value;
+      if (escapeControls(text) !== text) scalar.type = "QUOTE_DOUBLE";
     },
   });
   const lines = document

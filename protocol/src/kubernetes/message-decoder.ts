@@ -2,9 +2,10 @@
  * Converts one of Kubernetes' protobuf messages to the JSON that Go would write for it. The input
  * may be hostile: depth and work are limited, and malformed input throws.
  */
-import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { BinaryReader, base64Encode, WireType } from "@bufbuild/protobuf/wire";
 import { DEPTH_MAX, fieldsOf, type Json, type JsonObject, VALUES_MAX } from "./json.ts";
 import { type Field, type Message, messageOf } from "./schema-decoder.ts";
+import { decodeUtf8 } from "./stored-format.ts";
 
 /** A field as it's encoded: a varint, or the bytes of any other wire type. */
 type Wire = bigint | Uint8Array;
@@ -13,7 +14,6 @@ type WireFields = ReadonlyMap<number, readonly Wire[]>;
 /** Maximum number of fields to read or fill in. Most of them are empty, and JSON omits those. */
 const STEPS_MAX = 5 * VALUES_MAX;
 const EMPTY = new Uint8Array();
-const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export function bytesOf(wire: Wire = EMPTY): Uint8Array {
   if (typeof wire === "bigint") throw new TypeError("a field has the wrong type");
@@ -21,20 +21,12 @@ export function bytesOf(wire: Wire = EMPTY): Uint8Array {
 }
 
 export function textOf(wire: Wire | undefined): string {
-  return utf8.decode(bytesOf(wire));
+  return decodeUtf8(bytesOf(wire));
 }
 
 function integerOf(wire: Wire = 0n): bigint {
   if (typeof wire !== "bigint") throw new TypeError("a field has the wrong type");
   return wire;
-}
-
-function base64Of(bytes: Uint8Array): string {
-  let binary = "";
-  for (let at = 0; at < bytes.length; at += 8192) {
-    binary += String.fromCharCode(...bytes.subarray(at, at + 8192));
-  }
-  return btoa(binary);
 }
 
 /** Formats nanoseconds as Go's `Duration.String` does. */
@@ -59,7 +51,7 @@ function doubleOf(bytes: Uint8Array): number {
 
 const SCALARS = new Map<string, (wire: Wire | undefined) => Json>([
   ["string", textOf],
-  ["bytes", (wire) => base64Of(bytesOf(wire))],
+  ["bytes", (wire) => base64Encode(bytesOf(wire))],
   ["bool", (wire) => integerOf(wire) !== 0n],
   ["int32", (wire) => Number(BigInt.asIntN(32, integerOf(wire)))],
   ["int64", (wire) => Number(integerOf(wire))],

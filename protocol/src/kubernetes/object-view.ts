@@ -12,7 +12,11 @@ export interface ViewOptions {
 }
 
 /** Options for the package `yaml` that give kubectl's layout. */
-export const kubectlLayout = { sortMapEntries: true, indentSeq: false } as const;
+export const kubectlLayout = {
+  sortMapEntries: true,
+  indentSeq: false,
+  blockQuote: "literal",
+} as const;
 
 /** Maximum length of an annotation that is shown for a Secret. */
 const ANNOTATION_LENGTH_MAX = 64;

@@ -27,7 +27,7 @@ function useDecoded(value: ByteString): StoredObject | null {
 
 function toYaml(stored: StoredObject | null, options: ViewOptions): string {
   if (stored?.object == null) return "";
-  const layout = { ...kubectlLayout, compat: "yaml-1.1", lineWidth: 0 };
+  const layout = { ...kubectlLayout, compat: "yaml-1.1", lineWidth: 0 } as const;
   return stringify(viewOf(stored.object, options), layout).slice(0, -1);
 }
 
