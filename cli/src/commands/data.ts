@@ -4,6 +4,7 @@ import type { BatchItem, Entry, KeyRange, KVStoreClient } from "@kvcluster/clien
 import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { NotFoundError, UsageError } from "../exit-codes.ts";
+import type { ObjectPrinter } from "../output/kubernetes-objects.ts";
 import { Progress, sizeOfInput } from "../output/progress.ts";
 import { PREFIX_OPTION } from "../prefix-argument.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
@@ -166,7 +167,9 @@ async function showHistory(
       const { modRevision, createRevision, value }: Entry = entry;
       const isFirst: boolean = modRevision === createRevision;
       const before: Entry | null = isFirst ? null : await readAt(client, key, modRevision - 1);
-      const printer = isDecoded ? await objectPrinterFor(session, [entry], flags) : null;
+      const printer: ObjectPrinter | null = isDecoded
+        ? await objectPrinterFor(session, [entry], flags)
+        : null;
       if (!(await printer?.printVersion(entry, before))) {
         await session.print(toDocument(entry, false), `${modRevision}\t${show(value)}`);
       }
