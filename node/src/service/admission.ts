@@ -303,6 +303,23 @@ export class AdmittedCall {
     this.#shared.gate.check(this.caller(0), this.#permissions);
   }
 
+  /**
+   * Rechecks the client's permissions when a unary method has returned. A lagging node may learn of
+   * a revocation only while the request waits for data, which can then be from after it.
+   * @throws ApiError as `authorizeResponse`, or OUTCOME_UNKNOWN if the method may have written
+   */
+  authorizeResult(mutates: boolean): void {
+    // An administrator may end its own access, and an open-ended call checks at each step.
+    if (this.#rules.access === "admin" || this.#rules.isOpenEnded) return;
+    try {
+      this.authorizeResponse();
+    } catch (error) {
+      if (!mutates) throw error;
+      const why = "the client lost its access while the request was running";
+      throw new ApiError("OUTCOME_UNKNOWN", why, { cause: error, outcome: "unknown" });
+    }
+  }
+
   /** Reserves memory for the call until it's finished and closed. Returns false if none is free. */
   holdStream(bytes: number): boolean {
     if (!this.#tryReserve(this.#shared.memory.streams, bytes, 0)) return false;

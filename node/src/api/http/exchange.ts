@@ -162,6 +162,12 @@ export class Exchange implements CallSource {
   send(response: Response): void {
     if (this.#ended) return;
     try {
+      if (response.type !== "stream") this.admitted.authorizeResult(this.route?.mutates === true);
+    } catch (error) {
+      this.fail(error);
+      return;
+    }
+    try {
       if (response.type === "stream") this.#stream(response);
       else if (response.type === "pieces") this.#writePieces(response);
       else this.#write(response.status, response.headers, response.body);

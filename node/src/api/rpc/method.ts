@@ -162,6 +162,7 @@ export function unary<Request, Response extends object>(
       }
       const request = decode(codecs[0], bytes, declaration);
       const message = await respond(request, call);
+      call.admitted.authorizeResult(declaration.mutates === true);
       const isEncoded = message instanceof Uint8Array;
       if (!isEncoded && isSendable(message)) return await message.send(messages);
       const encoded = isEncoded ? message : codecs[1].encode(message);

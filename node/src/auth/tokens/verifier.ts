@@ -124,6 +124,17 @@ function namespaceOfClaim(
   return problem === null ? claim : reject("claimsInvalid", `${NAMESPACE_CLAIM}: ${problem}`);
 }
 
+const UNCONFINED_CERTIFICATE =
+  "its user has a namespace, but a policy for its certificate has none, and would apply to the " +
+  `whole store without the user: give that policy the namespace, or the issuer ${USER_ISSUER}`;
+
+/** Whether a certificate would have grants outside of any namespace if its user were deleted. */
+function isUnconfinedWithoutUser(policies: PolicySet, iss: string, sub: string): boolean {
+  if (iss !== CERTIFICATE_ISSUER) return false;
+  const hasGrants = grantsOfPolicies(policies, { iss, sub }).length > 0;
+  return hasGrants && namespacesOfPolicies(policies, { iss, sub }).length === 0;
+}
+
 /**
  * Returns the grants and limits of an identity whose only claims are `iss` and `sub`. A certificate
  * with a user's name also gets all that the user has, as in etcd.
@@ -132,8 +143,10 @@ function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
   const user = users?.get(sub);
   const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
   const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
+  const confined = confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, claims)]);
+  const escapes = user?.namespace !== undefined && isUnconfinedWithoutUser(policies, iss, sub);
   return {
-    ...confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, claims)]),
+    ...(escapes ? { ...confined, grants: [], conflict: UNCONFINED_CERTIFICATE } : confined),
     limits: limitsOfPolicies(policies, claims),
     ...(user && { user: sub }),
   };

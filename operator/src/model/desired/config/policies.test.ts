@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { USER_ISSUER } from "@kvcluster/protocol";
 import {
   grantsOfPolicies,
   limitsOfPolicies,
+  namespacesOfPolicies,
   parsePolicies,
 } from "../../../../../node/src/auth/policies/policies.ts";
 import { fullSpec } from "../../../../../tests/kubernetes/api/specs.test-kit.ts";
@@ -96,7 +98,8 @@ test("a policy for service accounts, namespaces, users and claims becomes four u
   const map = childOf(inputsWith(fullSpec), "ConfigMap/store-access");
   const file = JSON.parse(String(valueAt(map, "data", "policies.yaml")));
   const names = file.policies.map((entry: { name: string }) => entry.name);
-  assert.deepEqual(names, ["app/service-accounts", "app/namespaces", "app/users", "app/claims"]);
+  const own = ["app/service-accounts", "app/namespaces", "app/users", "app/claims"];
+  assert.deepEqual(names, [...own, "user:patroni/namespace"]);
 });
 
 test("a policy's limits apply to every client that it matches", () => {
@@ -149,4 +152,12 @@ test("an asterisk in a name is matched literally, not as a wildcard", () => {
   const parsed = parsePolicies(String(valueAt(map, "data", "policies.yaml")), "policies.yaml");
   const claims = accountOf("shop", "web") as Record<string, unknown>;
   assert.deepEqual(grantsOfPolicies(parsed, claims), []);
+});
+
+test("a user's namespace is in the file with its grants, as the stored user may not have it yet", () => {
+  const auth = { ...policy({ users: ["app"] }), users: [{ name: "app", namespace: "red/" }] };
+  const map = childOf(inputsWith({ auth }), "ConfigMap/store-access");
+  const policies = parsePolicies(String(valueAt(map, "data", "policies.yaml")), "policies.yaml");
+  const namespacesOf = (sub: string) => namespacesOfPolicies(policies, { iss: USER_ISSUER, sub });
+  assert.deepEqual([namespacesOf("app"), namespacesOf("other")], [["red/"], []]);
 });

@@ -6,7 +6,7 @@
  * doesn't start with such a file, so these policies are omitted and reported.
  */
 import { type Policy, type PolicyFile, USER_ISSUER } from "@kvcluster/protocol";
-import type { KVCluster, PolicySpec } from "../../api/types.ts";
+import type { KVCluster, PolicySpec, UserSpec } from "../../api/types.ts";
 import type { DesiredInputs } from "../inputs.ts";
 
 const PREFIX_BYTES_MAX = 4096;
@@ -104,6 +104,16 @@ function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | 
   ];
 }
 
+/**
+ * Repeats a user's namespace in the file that has its grants. The stored user changes at another
+ * time, and while it had no namespace, those grants would apply to the whole store.
+ */
+function confinementOf({ name, namespace }: UserSpec): Policy[] {
+  if (namespace === undefined) return [];
+  const match = { sub: name, iss: USER_ISSUER };
+  return [{ name: `user:${name}/namespace`, match, namespace, grants: [] }];
+}
+
 /** Policies for service accounts are left out while the API server's issuer is unknown. */
 export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
   const { metadata, spec } = cluster;
@@ -114,6 +124,7 @@ export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
     ...(quotas.length === 0 ? {} : { quotas }),
     policies: spec.auth.policies
       .filter((policy) => policyError(policy) === null)
-      .flatMap((policy) => policiesOf(policy, metadata.namespace, own)),
+      .flatMap((policy) => policiesOf(policy, metadata.namespace, own))
+      .concat(spec.auth.users.flatMap(confinementOf)),
   };
 }
