@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 0012fbaeab5f0e8848f03645ca7d950a
+# chart 665e9227d343898e63f4560f7a0bf6f9
 ---
 apiVersion: v1
 kind: Namespace
@@ -2000,6 +2000,12 @@ spec:
                           minimum: 0
                           maximum: 1000000000
                           format: int32
+                        retentionMs:
+                          type: integer
+                          description: Minimum time for which history is kept. Milliseconds.
+                          minimum: 0
+                          maximum: 31536000000
+                          format: int64
                         historyBytesMax:
                           type: integer
                           description: "Maximum size of the history. 0: a tenth of the volume."

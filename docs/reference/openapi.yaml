@@ -64,9 +64,10 @@ components:
         415, `UNSUPPORTED_ENCODING` 415, `EXPECTATION_FAILED` 417, `HEADERS_TOO_LARGE` 431,
         `UNAUTHENTICATED` 401, `TOKEN_INVALID` 401, `TOKEN_EXPIRED` 401, `TOKEN_NOT_YET_VALID` 401,
         `LOGIN_FAILED` 401, `FORBIDDEN` 403, `LIMIT_REACHED` 429, `USER_NOT_FOUND` 404,
-        `USER_EXISTS` 409, `ROLE_NOT_FOUND` 404, `TOO_MANY_USERS` 409, `KEY_NOT_FOUND` 404,
-        `CONDITION_FAILED` 412, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED` 422, `RANGE_TOO_LARGE`
-        422, `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422, `TOO_MANY_LEASES` 409,
+        `USER_EXISTS` 409, `ROLE_NOT_FOUND` 404, `ROLE_EXISTS` 409, `ROLE_NOT_GRANTED` 409,
+        `PERMISSION_NOT_GRANTED` 409, `TOO_MANY_USERS` 409, `KEY_NOT_FOUND` 404, `CONDITION_FAILED`
+        412, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED` 422, `RANGE_TOO_LARGE` 422,
+        `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422, `TOO_MANY_LEASES` 409,
         `QUOTA_EXCEEDED` 409, `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED` 410, `MEMBER_NOT_FOUND`
         404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409, `CHANGE_REJECTED` 409, `INTERNAL`
         500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503, `SHARD_UNAVAILABLE` 503, `OVERLOADED` 503,
@@ -847,6 +848,9 @@ components:
           minimum: 1000
           maximum: 315360000000
           description: Milliseconds until the lease expires unless it's renewed
+        creatorPrefix:
+          type: string
+          description: The prefix of all keys that its creator could write. Only in an administrator's list
       title: LeaseSummary
     LeaseRequest:
       type: object
@@ -886,6 +890,9 @@ components:
                 minimum: 1000
                 maximum: 315360000000
                 description: Milliseconds until the lease expires unless it's renewed
+              creatorPrefix:
+                type: string
+                description: The prefix of all keys that its creator could write. Only in an administrator's list
             title: LeaseSummary
           description: The leases, sorted by ID
         next:
@@ -1728,6 +1735,99 @@ components:
                 type: string
           description: Members that didn't respond, and why
       title: ClusterSecurity
+    ClusterTenants:
+      type: object
+      required:
+        - tenants
+        - members
+        - silent
+      properties:
+        tenants:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - prefix
+              - users
+              - policies
+            properties:
+              name:
+                type: string
+                description: The prefix without its outer slashes, or the whole prefix if that is ambiguous
+              prefix:
+                type: string
+                description: The prefix of the tenant's keys
+              users:
+                type: array
+                items:
+                  type: string
+                description: The users that are confined to the prefix
+              policies:
+                type: array
+                items:
+                  type: string
+                description: The policies that are confined to it
+          description: All tenants, sorted by prefix
+        members:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - usage
+            properties:
+              name:
+                type: string
+              usage:
+                type: array
+                items:
+                  type: object
+                  required:
+                    - prefix
+                    - keys
+                    - bytes
+                    - requests
+                    - watches
+                    - rejections
+                  properties:
+                    prefix:
+                      type: string
+                      description: The prefix of the tenant's keys
+                    keys:
+                      type: integer
+                      minimum: 0
+                      description: The keys on this member's shard, without those of nested tenants
+                    bytes:
+                      type: integer
+                      minimum: 0
+                      description: The size of those keys and their encrypted values, without the history
+                    requests:
+                      type: integer
+                      minimum: 0
+                      description: The requests that this member has admitted since it started
+                    watches:
+                      type: integer
+                      minimum: 0
+                      description: The watches that are open on this member
+                    rejections:
+                      type: integer
+                      minimum: 0
+                      description: The requests that a client limit has rejected since the member started
+        silent:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - why
+            properties:
+              name:
+                type: string
+              why:
+                type: string
+          description: Members that didn't respond, and why
+      title: ClusterTenants
     ClusterHistory:
       type: object
       required:
@@ -1927,6 +2027,11 @@ components:
           type: string
           format: date-time
           description: When the token expires
+        namespace:
+          type: string
+          minLength: 1
+          maxLength: 128
+          description: A key prefix that the client sees as the whole store. Grants are relative to it
         grants:
           type: array
           items:
@@ -1951,7 +2056,36 @@ components:
                 minItems: 1
                 maxItems: 16
             additionalProperties: false
-          description: The token's own grants and those of matching policies
+          description: The token's own grants, and those of matching policies and of roles
+        ranges:
+          type: array
+          items:
+            type: object
+            required:
+              - verbs
+            properties:
+              key:
+                type: string
+                description: The key, when it is UTF-8
+              keyBase64:
+                type: string
+                description: The key in base64, when it is not UTF-8
+              end:
+                type: string
+                description: "Makes it a range up to this key, exclusive. Empty: no bound"
+              endBase64:
+                type: string
+              prefix:
+                type: boolean
+                description: If true, the range covers all keys that start with the given key
+              verbs:
+                type: array
+                items:
+                  enum:
+                    - read
+                    - write
+                    - admin
+          description: What roles allow on keys and ranges that `grants` can't express
         limits:
           type: object
           properties:
@@ -2135,6 +2269,242 @@ components:
                     type: integer
           description: How much may be stored under each prefix. The filter doesn't apply to quotas
       title: AccessRules
+    UserList:
+      type: object
+      required:
+        - users
+      properties:
+        users:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - passwordIds
+              - roles
+            properties:
+              name:
+                type: string
+              passwordIds:
+                type: array
+                items:
+                  type: string
+                description: The first 32 hexadecimal digits of each hash's SHA-256, the newer one first
+              roles:
+                type: array
+                items:
+                  type: string
+                description: The names of the user's roles
+              namespace:
+                type: string
+                minLength: 1
+                maxLength: 128
+                description: A key prefix that the client sees as the whole store. Grants are relative to it
+              managedBy:
+                type: string
+                maxLength: 256
+                description: The tool that manages it. For information only
+            title: UserInfo
+      title: UserList
+    UserInfo:
+      type: object
+      required:
+        - name
+        - passwordIds
+        - roles
+      properties:
+        name:
+          type: string
+        passwordIds:
+          type: array
+          items:
+            type: string
+          description: The first 32 hexadecimal digits of each hash's SHA-256, the newer one first
+        roles:
+          type: array
+          items:
+            type: string
+          description: The names of the user's roles
+        namespace:
+          type: string
+          minLength: 1
+          maxLength: 128
+          description: A key prefix that the client sees as the whole store. Grants are relative to it
+        managedBy:
+          type: string
+          maxLength: 256
+          description: The tool that manages it. For information only
+      title: UserInfo
+    UserRequest:
+      type: object
+      required:
+        - roles
+      properties:
+        passwords:
+          type: array
+          items:
+            type: string
+            pattern: ^\$scrypt\$ln=14,r=8,p=1\$[A-Za-z0-9+/]{22}\$[A-Za-z0-9+/]{43}$|^[0-9a-f]{32}$
+          maxItems: 2
+          description: The newer one first. Each is a hash, or the ID of a password that the user keeps. If
+            omitted, the user keeps all. Without any, it needs a client certificate
+        roles:
+          type: array
+          items:
+            type: string
+          description: The names of the user's roles
+        namespace:
+          type: string
+          minLength: 1
+          maxLength: 128
+          description: A key prefix that the client sees as the whole store. Grants are relative to it
+        managedBy:
+          type: string
+          maxLength: 256
+          description: The tool that manages it. For information only
+      title: UserRequest
+      additionalProperties: false
+    RoleList:
+      type: object
+      required:
+        - roles
+      properties:
+        roles:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - permissions
+            properties:
+              name:
+                type: string
+              permissions:
+                type: array
+                items:
+                  type: object
+                  required:
+                    - verbs
+                  properties:
+                    key:
+                      type: string
+                      description: The key, when it is UTF-8
+                    keyBase64:
+                      type: string
+                      description: The key in base64, when it is not UTF-8
+                    end:
+                      type: string
+                      description: "Makes it a range up to this key, exclusive. Empty: no bound"
+                    endBase64:
+                      type: string
+                    prefix:
+                      type: boolean
+                      description: If true, the range covers all keys that start with the given key
+                    verbs:
+                      type: array
+                      items:
+                        anyOf:
+                          - type: string
+                            const: read
+                          - type: string
+                            const: write
+                      minItems: 1
+                      maxItems: 2
+                  additionalProperties: false
+              managedBy:
+                type: string
+                maxLength: 256
+                description: The tool that manages it. For information only
+            title: RoleInfo
+      title: RoleList
+    RoleInfo:
+      type: object
+      required:
+        - name
+        - permissions
+      properties:
+        name:
+          type: string
+        permissions:
+          type: array
+          items:
+            type: object
+            required:
+              - verbs
+            properties:
+              key:
+                type: string
+                description: The key, when it is UTF-8
+              keyBase64:
+                type: string
+                description: The key in base64, when it is not UTF-8
+              end:
+                type: string
+                description: "Makes it a range up to this key, exclusive. Empty: no bound"
+              endBase64:
+                type: string
+              prefix:
+                type: boolean
+                description: If true, the range covers all keys that start with the given key
+              verbs:
+                type: array
+                items:
+                  anyOf:
+                    - type: string
+                      const: read
+                    - type: string
+                      const: write
+                minItems: 1
+                maxItems: 2
+            additionalProperties: false
+        managedBy:
+          type: string
+          maxLength: 256
+          description: The tool that manages it. For information only
+      title: RoleInfo
+    RoleRequest:
+      type: object
+      required:
+        - permissions
+      properties:
+        permissions:
+          type: array
+          items:
+            type: object
+            required:
+              - verbs
+            properties:
+              key:
+                type: string
+                description: The key, when it is UTF-8
+              keyBase64:
+                type: string
+                description: The key in base64, when it is not UTF-8
+              end:
+                type: string
+                description: "Makes it a range up to this key, exclusive. Empty: no bound"
+              endBase64:
+                type: string
+              prefix:
+                type: boolean
+                description: If true, the range covers all keys that start with the given key
+              verbs:
+                type: array
+                items:
+                  anyOf:
+                    - type: string
+                      const: read
+                    - type: string
+                      const: write
+                minItems: 1
+                maxItems: 2
+            additionalProperties: false
+        managedBy:
+          type: string
+          maxLength: 256
+          description: The tool that manages it. For information only
+      title: RoleRequest
+      additionalProperties: false
     CompactResponse:
       type: object
       required:
@@ -4168,6 +4538,53 @@ paths:
             application/problem+json:
               schema:
                 $ref: "#/components/schemas/Problem"
+  /v1/cluster/tenants:
+    get:
+      operationId: getV1ClusterTenants
+      summary: List the tenants, and what each uses on each member
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: boolean
+          in: query
+          name: own
+          required: false
+          description: Reports only the responding node
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ClusterTenants"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
   /v1/cluster/history:
     get:
       operationId: getV1ClusterHistory
@@ -4358,6 +4775,344 @@ paths:
             application/problem+json:
               schema:
                 $ref: "#/components/schemas/Problem"
+  /v1/users:
+    get:
+      operationId: getV1Users
+      summary: List the users
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UserList"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/users/{name}:
+    get:
+      operationId: getV1UsersName
+      summary: Get a user
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: string
+          in: path
+          name: name
+          required: true
+          description: Percent-encoded
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UserInfo"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    put:
+      operationId: putV1UsersName
+      summary: Create or replace a user
+      description: Requires the verb `admin`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UserRequest"
+      parameters:
+        - schema:
+            type: boolean
+          in: query
+          name: create
+          required: false
+          description: Fail if the user exists
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: string
+          in: path
+          name: name
+          required: true
+          description: Percent-encoded
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UserInfo"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    delete:
+      operationId: deleteV1UsersName
+      summary: Delete a user
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: string
+          in: path
+          name: name
+          required: true
+          description: Percent-encoded
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "204":
+          description: The user is deleted
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/roles:
+    get:
+      operationId: getV1Roles
+      summary: List the roles
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RoleList"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/roles/{name}:
+    get:
+      operationId: getV1RolesName
+      summary: Get a role
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: string
+          in: path
+          name: name
+          required: true
+          description: Percent-encoded
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RoleInfo"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    put:
+      operationId: putV1RolesName
+      summary: Create or replace a role
+      description: Requires the verb `admin`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RoleRequest"
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: string
+          in: path
+          name: name
+          required: true
+          description: Percent-encoded
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RoleInfo"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    delete:
+      operationId: deleteV1RolesName
+      summary: Delete a role, and revoke it from all users
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: string
+          in: path
+          name: name
+          required: true
+          description: Percent-encoded
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "204":
+          description: The role is deleted
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
   /v1/shards:
     get:
       operationId: getV1Shards
@@ -4493,6 +5248,9 @@ paths:
                         rolledBack:
                           type: boolean
                           description: True if the shard has lost committed writes. It's unavailable until it's recovered
+                        dedicatedTo:
+                          type: string
+                          description: The prefix for which the shard is reserved
                         leader:
                           anyOf:
                             - type: string
@@ -5028,6 +5786,9 @@ paths:
                         rolledBack:
                           type: boolean
                           description: True if the shard has lost committed writes. It's unavailable until it's recovered
+                        dedicatedTo:
+                          type: string
+                          description: The prefix for which the shard is reserved
                         leader:
                           anyOf:
                             - type: string
@@ -5599,6 +6360,9 @@ paths:
                         rolledBack:
                           type: boolean
                           description: True if the shard has lost committed writes. It's unavailable until it's recovered
+                        dedicatedTo:
+                          type: string
+                          description: The prefix for which the shard is reserved
                         leader:
                           anyOf:
                             - type: string
@@ -5956,6 +6720,10 @@ paths:
                   type: integer
                   minimum: 0
                   description: The number of the target shard
+                dedicated:
+                  type: boolean
+                  description: Whether to reserve the shard for the prefix. Other keys then move off it, and the
+                    balancer ignores it until the prefix is moved again. Shard 0 can't be reserved
               additionalProperties: false
       parameters:
         - schema:
@@ -6095,6 +6863,9 @@ paths:
                         rolledBack:
                           type: boolean
                           description: True if the shard has lost committed writes. It's unavailable until it's recovered
+                        dedicatedTo:
+                          type: string
+                          description: The prefix for which the shard is reserved
                         leader:
                           anyOf:
                             - type: string
@@ -6571,6 +7342,9 @@ paths:
                         rolledBack:
                           type: boolean
                           description: True if the shard has lost committed writes. It's unavailable until it's recovered
+                        dedicatedTo:
+                          type: string
+                          description: The prefix for which the shard is reserved
                         leader:
                           anyOf:
                             - type: string

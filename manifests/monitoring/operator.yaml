@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 0012fbaeab5f0e8848f03645ca7d950a
+# chart 665e9227d343898e63f4560f7a0bf6f9
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
