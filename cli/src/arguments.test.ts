@@ -18,7 +18,7 @@ import { createProgram } from "./program.ts";
 function namesOf(command: Command, path: string): string[] {
   return command.commands.flatMap((one) => {
     const name = `${path}${one.name()}`;
-    const isGroup = one.commands.length > 0 && name !== "members" && name !== "shards";
+    const isGroup = one.commands.length > 0 && !["members", "shards", "tenants"].includes(name);
     return [...(isGroup ? [] : [name]), ...namesOf(one, `${name} `)];
   });
 }
@@ -49,7 +49,7 @@ for (const [name, calls] of Object.entries(commands)) {
       }
       const before = node.received.length;
       const shorter = args.length === 0 || typeof args[0] === "string" ? [] : [args.slice(0, -1)];
-      const isOptional = name === "leader transfer" || name === "list" || name === "watch";
+      const isOptional = ["leader transfer", "list", "watch", "tenants move"].includes(name);
       const missing = isOptional ? [] : shorter.map(usableArguments);
       const variations = [...vary(args, unusable).map((variation) => variation.args), ...missing];
       for (const variation of variations) {

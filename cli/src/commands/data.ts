@@ -8,7 +8,7 @@ import type { ObjectPrinter } from "../output/kubernetes-objects.ts";
 import { Progress, sizeOfInput } from "../output/progress.ts";
 import { PREFIX_OPTION } from "../prefix-argument.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
-import { parseCount } from "../settings.ts";
+import { assertNamed, parseCount } from "../settings.ts";
 import { type CliStreams, linesOf, write } from "../streams.ts";
 import { parseBatchLine } from "./batch-input.ts";
 import { countOnce } from "./inspect.ts";
@@ -105,6 +105,7 @@ function withPrefix(item: BatchItem, prefix: string | undefined): BatchItem {
 
 async function importLines(session: Session, flags: ImportFlags): Promise<void> {
   const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");
+  assertNamed("--into", flags.into);
   const progress = new Progress(session, "imported");
   let number = 0;
   /** The number of the first line that hasn't been written yet. */

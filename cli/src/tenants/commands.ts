@@ -77,12 +77,12 @@ function chooseShard({ shards }: ShardsResponse, prefix: string): number {
 }
 
 export async function move(session: Session, [name = "", given]: readonly string[]): Promise<void> {
+  const wanted = given === undefined ? null : parseShard(given);
   const goal = await session.withClient(async (client) => {
     const scope = await find(client, name);
     const { prefix } = scope.tenant;
     await noteNested(session, scope, "move too");
-    const shard =
-      given === undefined ? chooseShard(await client.admin.shards(), prefix) : parseShard(given);
+    const shard = wanted ?? chooseShard(await client.admin.shards(), prefix);
     return { prefix, shard, dedicated: shard > 0 };
   });
   await awaitMove(session, goal);
