@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { generatePassword } from "../../../../../client/src/password.ts";
 import { makeApi, problemOf } from "../../../../testing/api/http/api.ts";
 import { makeDirectory } from "../../../../testing/auth/auth.ts";
+import { directoryOf } from "../../../../testing/auth/users.ts";
 
 const login = {
   method: "POST",
@@ -21,11 +22,7 @@ test("a login ignores any token sent with it, and counts against the user's requ
     `--auth.policiesFile=${directory.write("policies", file)}`,
     "--auth.tokenLifetimeMaxMs=60000",
   );
-  await api.send({
-    method: "PUT",
-    url: "/v1/users/app",
-    payload: { passwords: [hash], roles: [] },
-  });
+  api.auth.authorizer.setUsers(directoryOf({ app: [hash] }));
   const request = { ...login, payload: { name: "app", password } };
   const [first, second] = await Promise.all([api.send(request), api.send(request)]);
   assert.equal(first.json().ttlMs, 60_000);
