@@ -62,15 +62,17 @@ for (const [what, revocation] of Object.entries(revocations)) {
 test("a certificate can't rely on its user to confine a policy that would outlast the user", async () => {
   const grants = [{ prefix: "", verbs: ["read"] }];
   const everyone = { name: "all", match: { iss: CERTIFICATE_ISSUER, sub: "*" }, grants };
+  const ofUsers = { name: "users", match: { iss: USER_ISSUER, sub: "*" }, grants };
   const cases = [
-    [everyone, false],
-    [{ ...everyone, namespace: "red/" }, true],
-    [{ ...everyone, match: { iss: USER_ISSUER, sub: "*" } }, true],
-    [{ ...everyone, grants: [], limits: { watches: 1 } }, true],
+    [red, [everyone], false],
+    [{ roles: [] }, [everyone, { ...ofUsers, namespace: "red/" }], false],
+    [red, [{ ...everyone, namespace: "red/" }], true],
+    [red, [ofUsers], true],
+    [red, [{ ...everyone, grants: [], limits: { watches: 1 } }], true],
   ] as const;
-  for (const [policy, isServed] of cases) {
+  for (const [user, policies, isServed] of cases) {
     using directory = makeDirectory();
-    const file = directory.write("policies", JSON.stringify({ policies: [policy] }));
+    const file = directory.write("policies", JSON.stringify({ policies }));
     await using api = await makeApi(`--auth.policiesFile=${file}`);
     const { authorizer } = api.auth;
     const certificate = { commonName: "red", notBeforeMs: 0, notAfterMs: 2 * Date.now() };
@@ -79,7 +81,7 @@ test("a certificate can't rely on its user to confine a policy that would outlas
         verb: "read",
         ranges: [{ start: Buffer.from(key), end: null }],
       });
-    await api.send({ method: "PUT", url: "/v1/users/red", payload: red });
+    await api.send({ method: "PUT", url: "/v1/users/red", payload: user });
     const worked = mayRead("red/a");
     await api.send({ method: "DELETE", url: "/v1/users/red" });
     assert.ok(!(worked && mayRead("blue/a")), "deleting the user has freed its certificate");

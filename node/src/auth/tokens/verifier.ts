@@ -144,7 +144,7 @@ function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
   const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
   const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
   const confined = confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, claims)]);
-  const escapes = user?.namespace !== undefined && isUnconfinedWithoutUser(policies, iss, sub);
+  const escapes = confined.namespace !== undefined && isUnconfinedWithoutUser(policies, iss, sub);
   return {
     ...(escapes ? { ...confined, grants: [], conflict: UNCONFINED_CERTIFICATE } : confined),
     limits: limitsOfPolicies(policies, claims),
