@@ -164,7 +164,13 @@ function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
     "PUT /v1/kv/{key}": paths("/v1/kv/new?lease=7", "/v1/kv/a?lease=5", "/v1/kv/"),
     "DELETE /v1/kv/{key}": paths("/v1/kv/a", "/v1/kv/none", "/v1/kv/"),
     "GET /v1/kv": paths(
-      ...["prefix=", "prefix=&limit=2&count=true", "prefix=&delimiter=/", "prefix=b/&delimiter=/", "start=b"]
+      ...[
+        "prefix=",
+        "prefix=&limit=2&count=true",
+        "prefix=&delimiter=/",
+        "prefix=b/&delimiter=/",
+        "start=b",
+      ]
         .concat("end=%00", "prefix=%ff")
         .map((query) => `/v1/kv?${query}`),
     ),
@@ -180,7 +186,10 @@ function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
         { type: "get", key: "", prefix: true },
       ],
     }),
-    "GET /v1/watch": paths("/v1/watch?prefix=&previous=true", `/v1/watch?prefix=&previous=true&revision=${at}`),
+    "GET /v1/watch": paths(
+      "/v1/watch?prefix=&previous=true",
+      `/v1/watch?prefix=&previous=true&revision=${at}`,
+    ),
     "POST /v1/leases": bodies({ id: "8", ttlMs: 60_000 }, { id: "7", ttlMs: 60_000 }),
     "GET /v1/leases": paths("/v1/leases", "/v1/leases?from=8", `/v1/leases?from=${2n ** 63n}`),
     ...{ "GET /v1/leases/{id}": leasePaths(), "DELETE /v1/leases/{id}": leasePaths() },
@@ -427,7 +436,9 @@ test("a stream ends when its client's namespace changes", async () => {
   using directory = makeDirectory();
   const path = directory.write("policies", policiesIn("red/"));
   await using node = await startApis(`--auth.policiesFile=${path}`);
-  const call = node.call(named("GET /v1/watch"), node.bearer([], "app"), { path: "/v1/watch?prefix=" });
+  const call = node.call(named("GET /v1/watch"), node.bearer([], "app"), {
+    path: "/v1/watch?prefix=",
+  });
   await call.head;
   directory.write("policies", policiesIn("r"));
   await node.auth.reload();

@@ -4,7 +4,11 @@
  */
 import type { LimitsConfig } from "../../config/index.ts";
 import type { PutOperation } from "../../kv/index.ts";
-import type { ClientComparison, ClientOperation, ClientTransaction } from "../kv/transaction-request.ts";
+import type {
+  ClientComparison,
+  ClientOperation,
+  ClientTransaction,
+} from "../kv/transaction-request.ts";
 import type { Write } from "../kv/writes.ts";
 import type { Namespace } from "./namespace.ts";
 
@@ -31,13 +35,23 @@ export function toFullWrite(namespace: Namespace, write: Write, limits: LimitsCo
   }
 }
 
-export function toFullPut<Put extends PutOperation>(namespace: Namespace, put: Put, limits: LimitsConfig): Put {
+export function toFullPut<Put extends PutOperation>(
+  namespace: Namespace,
+  put: Put,
+  limits: LimitsConfig,
+): Put {
   const key = namespace.toKey(put.key, limits);
   const { lease } = put;
-  return typeof lease === "bigint" ? { ...put, key, lease: namespace.swapLease(lease) } : { ...put, key };
+  return typeof lease === "bigint"
+    ? { ...put, key, lease: namespace.swapLease(lease) }
+    : { ...put, key };
 }
 
-export function toFullTransaction<T extends ClientTransaction>(namespace: Namespace, transaction: T, limits: LimitsConfig): T {
+export function toFullTransaction<T extends ClientTransaction>(
+  namespace: Namespace,
+  transaction: T,
+  limits: LimitsConfig,
+): T {
   const toComparison = (one: ClientComparison): ClientComparison => {
     const range = namespace.toRange(one.range, limits);
     return one.target === "lease"

@@ -333,7 +333,9 @@ test(
       const tokenIn = (namespace: string): string =>
         mintToken({ secret, subject: "app", ttlSeconds: 7200, grants, namespace });
       // The neighbor's keys directly follow the namespace.
-      using neighbor = new GrpcClient(`http://${nodes[0]?.etcdAddress}`, { token: tokenIn("tenant0") });
+      using neighbor = new GrpcClient(`http://${nodes[0]?.etcdAddress}`, {
+        token: tokenIn("tenant0"),
+      });
       const done = new AbortController();
       const noise = makeNoise(neighbor, done.signal);
       const store = { nodes, token: tokenIn(NAMESPACE), hasGaps: true, isInNamespace: true };
