@@ -7,6 +7,7 @@ import {
   type Directory,
   describePermissions,
   findRole,
+  findUser,
   getRole,
   getUser,
   isSameRange,
@@ -184,6 +185,13 @@ async function listRoles(_: unknown, call: Call) {
   return { ...headed(call), roles: roles.map(({ name }) => name) };
 }
 
+/** Changes nothing. `etcdctl auth enable` grants the root role when it gets this error. */
+async function enable(_: unknown, call: Call) {
+  const root = findUser(await call.service.users.all(callerOf(call)), ROOT_USER);
+  if (root?.roles.includes(ROOT_ROLE) === false) throw etcdError(etcdErrors.noRootRole);
+  return headed(call);
+}
+
 function disable(): never {
   throw new ApiError("INVALID_PARAMETER", "authentication can't be turned off");
 }
@@ -193,9 +201,7 @@ const read = { access: "admin", holds: "keys" } as const;
 const write = { ...read, mutates: true } as const;
 
 export const userMethods: Methods = {
-  "/etcdserverpb.Auth/AuthEnable": unary(
-    [auth.AuthEnableRequest, auth.AuthEnableResponse],
-    (_, call) => headed(call),
+  "/etcdserverpb.Auth/AuthEnable": unary([auth.AuthEnableRequest, auth.AuthEnableResponse], enable,
     read,
   ),
   "/etcdserverpb.Auth/AuthDisable": unary(

@@ -74,6 +74,7 @@ type Named =
   | "memberNotFound"
   | "noUser"
   | "noRole"
+  | "noRootRole"
   | "noPermission"
   | "invalidAuthManagement"
   | "tooLarge"
@@ -91,6 +92,7 @@ export const etcdErrors: Readonly<Record<Named, Row>> = {
   memberNotFound: [notFound, "etcdserver: member not found"],
   noUser: [invalidArgument, "etcdserver: user name is empty"],
   noRole: [invalidArgument, "etcdserver: role name is empty"],
+  noRootRole: [failedPrecondition, "etcdserver: root user does not have root role"],
   noPermission: [invalidArgument, "etcdserver: permission not given"],
   invalidAuthManagement: [invalidArgument, "etcdserver: invalid auth management"],
   tooLarge,

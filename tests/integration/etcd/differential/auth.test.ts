@@ -91,6 +91,7 @@ async function compare(t: TestContext, nodes: readonly TestNode[], adminToken: s
     const setup = connect(urls[0] ?? "", token);
     for (const name of ["root", "app"])
       await setup.call("UserAdd", { name, password: name, hashedPassword: "", options: undefined });
+    await assert.rejects(setup.call("AuthEnable", {}), /^Error: 9: .* does not have root role$/);
     await setup.call("UserGrantRole", { user: "root", role: "root" });
     await setup.call("AuthEnable", {});
     const logIn = async (name: string) => {
