@@ -18,7 +18,10 @@ function ignoreMissing(error: unknown): null {
 }
 
 /** Deletes the tenant's users, and those of their roles that nobody else has. */
-export async function deleteUsers({ admin }: KVStoreClient, names: readonly string[]): Promise<void> {
+export async function deleteUsers(
+  { admin }: KVStoreClient,
+  names: readonly string[],
+): Promise<void> {
   if (names.length === 0) return;
   const users = await admin.users();
   const rolesOf = (isOwn: boolean): ReadonlySet<string> =>
