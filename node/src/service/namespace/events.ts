@@ -19,7 +19,10 @@ export function changeIn(namespace: Namespace | null, change: Change): ClientCha
 }
 
 /** Returns events that were just applied as a client sees them. */
-export function eventsIn(namespace: Namespace | null, events: readonly AppliedEvent[]): readonly AppliedEvent[] {
+export function eventsIn(
+  namespace: Namespace | null,
+  events: readonly AppliedEvent[],
+): readonly AppliedEvent[] {
   if (namespace === null) return events;
   return events.map(({ key, current, previous, ...event }) => ({
     ...event,
@@ -61,4 +64,3 @@ class ChangeView implements ClientChange {
     return row && this.#namespace.fromRow(row);
   }
 }
-
