@@ -109,7 +109,7 @@ test("an etcd flag or a misspelled section gets the nearest setting as a suggest
     ["limits: { maxValueBytes: 1 }", "limits.valueBytesMax"],
     ["log: { level: info }", "logLevel"],
     ["election-timeout: 1000", "raft.electionTimeoutMs"],
-    ["auto-compaction-retention: 1", "compaction.retentionRevisions"],
+    ["auto-compaction-retention: 1", "compaction.retentionMs"],
     ["storage: { compaction: level }", "storage.compactionStyle"],
     ["secret: a", "peers.secretFile"],
   ];
