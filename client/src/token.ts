@@ -3,7 +3,7 @@
  * tokens are short-lived and grant only what was requested. It reads no files.
  */
 import { createSecretKey } from "node:crypto";
-import { type KvClaim, NAMESPACE_BYTES_MAX, NAMESPACE_CLAIM, verbs } from "@kvcluster/protocol";
+import { findNamespaceProblem, type KvClaim, NAMESPACE_CLAIM, verbs } from "@kvcluster/protocol";
 import jwt from "jsonwebtoken";
 import { KVClientError } from "./errors.ts";
 
@@ -54,9 +54,8 @@ function findProblem(options: MintOptions): string | null {
   const names = Object.entries({ subject, issuer, audience, keyId, namespace });
   const empty = names.find(([, name]) => name === "");
   if (empty !== undefined) return `the ${empty[0]} is empty`;
-  if (Buffer.byteLength(namespace ?? "") > NAMESPACE_BYTES_MAX) {
-    return `the namespace has more than ${NAMESPACE_BYTES_MAX} bytes`;
-  }
+  const problem = namespace === undefined ? null : findNamespaceProblem(namespace);
+  if (problem !== null) return problem;
   if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1 || ttlSeconds > TTL_SECONDS_MAX) {
     return `a life of ${ttlSeconds} s is not between 1 s and ${TTL_SECONDS_MAX} s`;
   }

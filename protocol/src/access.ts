@@ -40,6 +40,16 @@ export const kvClaimSchema: JsonSchema<readonly Grant[]> = Type.Unsafe(
 /** Maximum size of a namespace in bytes. */
 export const NAMESPACE_BYTES_MAX = 128;
 
+/** Returns what is wrong with a namespace, or null. */
+export function findNamespaceProblem(namespace: string): string | null {
+  // Without the slash, a client in `red` could read and write the keys of `red2`.
+  if (!namespace.endsWith("/")) return "a namespace must end with a slash";
+  if (!namespace.isWellFormed()) return "a namespace is not well-formed Unicode";
+  return new TextEncoder().encode(namespace).length > NAMESPACE_BYTES_MAX
+    ? `a namespace has more than ${NAMESPACE_BYTES_MAX} bytes`
+    : null;
+}
+
 /** The claim of a token that holds its namespace. Like `kv`, it needs a trusted signing key. */
 export const NAMESPACE_CLAIM = "kv_namespace";
 

@@ -10,6 +10,7 @@ export {
   type ClientLimits,
   claimsSchema,
   clientLimitNames,
+  findNamespaceProblem,
   type Grant,
   type KeyInForce,
   type KvClaim,

@@ -209,7 +209,7 @@ function comparable(outcome: string): string {
 /** Surrounds the tenant with other clients' keys and leases. Returns a function that reads them. */
 async function addNeighbors(node: TestNode): Promise<() => Promise<unknown>> {
   const admin = new Client(node, node.bearer());
-  const neighbors = ["tenant.", "tenant0"].map((namespace) => Client.in(node, namespace));
+  const neighbors = ["tenant./", "tenant0/"].map((namespace) => Client.in(node, namespace));
   for (const client of [admin, ...neighbors]) {
     await client.seed("secret");
     await client.send("POST /v1/leases", { id: "5", ttlMs: 3_600_000 });

@@ -2,7 +2,7 @@
  * Confines an identity to a namespace. Every way to authenticate passes its grants through
  * `confine`, so the authorizer checks full keys and needs no knowledge of namespaces.
  */
-import { NAMESPACE_BYTES_MAX, prefixEnd } from "@kvcluster/protocol";
+import { prefixEnd } from "@kvcluster/protocol";
 import type { KeyRange } from "../../service/index.ts";
 import type { KeyGrant } from "./grants.ts";
 
@@ -13,15 +13,6 @@ export interface Confinement {
   readonly namespace?: string;
   /** Why the identity has no grants. It's logged with each denial, and not sent to the client. */
   readonly conflict?: string;
-}
-
-/** Returns what is wrong with a namespace, or null. */
-export function findNamespaceProblem(namespace: string): string | null {
-  if (namespace === "") return "a namespace must not be empty";
-  if (!namespace.isWellFormed()) return "a namespace is not well-formed Unicode";
-  return Buffer.byteLength(namespace) > NAMESPACE_BYTES_MAX
-    ? `a namespace has more than ${NAMESPACE_BYTES_MAX} bytes`
-    : null;
 }
 
 /**

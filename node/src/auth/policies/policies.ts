@@ -5,6 +5,7 @@
 import {
   type ClientLimits,
   clientLimitNames,
+  findNamespaceProblem,
   type Grant,
   type Policy,
   policyFileSchema,
@@ -14,7 +15,6 @@ import { type Document, isMap, isScalar, parseDocument as parseYaml, visit } fro
 import { AuthConfigurationError } from "../failures.ts";
 import { isJsonObject, type JsonObject } from "../tokens/jws.ts";
 import { compileGrant, findPrefixProblem, type KeyGrant } from "./grants.ts";
-import { findNamespaceProblem } from "./namespaces.ts";
 import { createChecker } from "./schema-check.ts";
 
 interface ClaimMatcher {

@@ -2,11 +2,16 @@
  * Turns an Authorization header into an identity with its grants. A verified token is cached until
  * it expires (token-cache.ts), but its validity period is checked at every use.
  */
-import { kvClaimSchema, NAMESPACE_CLAIM, USER_ISSUER } from "@kvcluster/protocol";
+import {
+  findNamespaceProblem,
+  kvClaimSchema,
+  NAMESPACE_CLAIM,
+  USER_ISSUER,
+} from "@kvcluster/protocol";
 import type { ClientCertificate, Identity } from "../../service/index.ts";
 import { type AuthFailure, reject } from "../failures.ts";
 import type { KeyGrant } from "../policies/grants.ts";
-import { type Confinement, confine, findNamespaceProblem } from "../policies/namespaces.ts";
+import { type Confinement, confine } from "../policies/namespaces.ts";
 import {
   compileClaimGrants,
   grantsOfPolicies,

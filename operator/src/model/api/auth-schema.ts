@@ -206,7 +206,10 @@ function keyNamespace(who: string) {
     `A key prefix that ${who} as the whole store, such as \`/tenants/shop/\`. ` +
     "Grants are relative to it. It isn't a Kubernetes namespace.";
   // With only ASCII, the limit in characters is also the nodes' limit in bytes.
-  const rule = { rule: "self.matches('^[!-~]+$')", message: "must be ASCII, without spaces" };
+  const rule = {
+    rule: "self.matches('^[!-~]*/$')",
+    message: "must be ASCII without spaces, and end with a slash",
+  };
   return Type.Optional(text(description, { max: NAMESPACE_BYTES_MAX, rules: [rule] }));
 }
 

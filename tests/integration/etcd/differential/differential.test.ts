@@ -334,7 +334,7 @@ test(
         mintToken({ secret, subject: "app", ttlSeconds: 7200, grants, namespace });
       // The neighbor's keys directly follow the namespace.
       using neighbor = new GrpcClient(`http://${nodes[0]?.etcdAddress}`, {
-        token: tokenIn("tenant0"),
+        token: tokenIn("tenant0/"),
       });
       const done = new AbortController();
       const noise = makeNoise(neighbor, done.signal);

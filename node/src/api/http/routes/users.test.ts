@@ -130,10 +130,17 @@ test("a deleted role or user stops working at once", async () => {
 
 test("a user's roles are relative to its namespace, where even root can't administer", async () => {
   await using api = await makeApi();
-  const send = await addUser(api, "root", { permissions: [], namespace: "/one" });
+  const send = await addUser(api, "root", { permissions: [], namespace: "/one/" });
   await send("PUT", "kv/a", "x");
-  assert.equal((await api.send({ url: "/v1/kv//onea" })).body, "x");
+  assert.equal((await api.send({ url: "/v1/kv//one/a" })).body, "x");
   assert.equal((await send("GET", "users")).statusCode, 403);
+});
+
+test("a namespace that would contain others with similar names is rejected", async () => {
+  await using api = await makeApi();
+  const payload = { roles: [], namespace: "red" };
+  const response = await api.send({ method: "PUT", url: "/v1/users/red", payload });
+  assert.match(response.json().detail, /must end with a slash/);
 });
 
 test("a certificate with a user's name gets its roles and its namespace", async () => {

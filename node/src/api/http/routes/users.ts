@@ -1,7 +1,7 @@
 /** Routes for users and roles. A PUT replaces the whole user or role, so it can be repeated. */
 import { hash } from "node:crypto";
 import {
-  NAMESPACE_BYTES_MAX,
+  findNamespaceProblem,
   PASSWORD_ID_CHARS,
   type RoleInfo,
   type RoleRequest,
@@ -85,11 +85,8 @@ function hashesOf({ passwords }: UserRequest, current: readonly string[]): reado
 async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): Promise<Response> {
   const { caller, service, body, query } = call;
   const [name, { passwords, ...fields }] = [nameOf(call), body];
-  const { namespace = "" } = fields;
-  if (!namespace.isWellFormed() || Buffer.byteLength(namespace) > NAMESPACE_BYTES_MAX) {
-    const rule = `namespace must be Unicode of at most ${NAMESPACE_BYTES_MAX} bytes`;
-    throw new ApiError("INVALID_BODY", rule);
-  }
+  const problem = fields.namespace ? findNamespaceProblem(fields.namespace) : null;
+  if (problem !== null) throw new ApiError("INVALID_BODY", problem);
   const directory = await service.users.change(caller, {
     action: "putUser",
     about: { user: name, ...fields, passwords: passwords?.length },
