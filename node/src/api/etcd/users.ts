@@ -201,7 +201,9 @@ const read = { access: "admin", holds: "keys" } as const;
 const write = { ...read, mutates: true } as const;
 
 export const userMethods: Methods = {
-  "/etcdserverpb.Auth/AuthEnable": unary([auth.AuthEnableRequest, auth.AuthEnableResponse], enable,
+  "/etcdserverpb.Auth/AuthEnable": unary(
+    [auth.AuthEnableRequest, auth.AuthEnableResponse],
+    enable,
     read,
   ),
   "/etcdserverpb.Auth/AuthDisable": unary(
