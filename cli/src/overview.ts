@@ -39,6 +39,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     encryption: "manage encryption keys",
     snapshot: "save, verify and restore backups",
     backup: "manage continuous backups",
+    undo: "undo a deletion in Kubernetes",
     demote: "make the store read-only",
     promote: "promote a standby, or undo a demotion",
     "peer-certs": "issue certificates for nodes",

@@ -2,7 +2,7 @@
 
 import { KVClientError } from "@kvcluster/client/internal";
 import { Command, CommanderError, Option } from "commander";
-import { addBackupCommands } from "./backup/commands.ts";
+import { addBackupCommands, addUndoCommand } from "./backup/commands.ts";
 import { addCanICommand } from "./commands/can-i.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addContextCommands } from "./commands/context.ts";
@@ -101,6 +101,7 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   addLoginCommands(program, streams);
   addSnapshotCommands(program, streams);
   addBackupCommands(program, streams);
+  addUndoCommand(program, streams);
   addWrapKeysCommand(program, streams);
   addCopyEtcdCommand(program, streams);
   addAuditCommands(program, streams);

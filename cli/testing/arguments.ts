@@ -120,6 +120,11 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   "snapshot save": [[file]],
   "backup status": [[]],
   "backup now": [[]],
+  undo: [
+    [slot("name", "namespace/shop")],
+    ["deploy", slot("name", "web"), "-n", slot("name", "shop"), "--prefix", key],
+    ["configmaps", "--to", slot("name", "3")],
+  ],
   demote: [[]],
   promote: [[]],
 };

@@ -50,6 +50,19 @@ async function take(client: KVStoreClient, count: number): Promise<number[]> {
   return delivered.map(({ revision }) => revision);
 }
 
+test("a watch with untilRevision ends at that revision, at a later change, or at a progress report", async () => {
+  for (const [last, expected] of [
+    [put(8), [7, 8]],
+    [put(9), [7]],
+    [progress(8), [7]],
+  ] as const) {
+    const node = await startBackend("a");
+    node.behaviour = stream(`${progress(6)}${put(7)}${last}`, false);
+    const watch = open(node).watch({ revision: 7, untilRevision: 8 });
+    assert.deepEqual(await Array.fromAsync(watch, ({ revision }) => revision), expected);
+  }
+});
+
 test("a watch whose connection breaks mid-event resumes after the last complete event", async () => {
   const node = await startBackend("a");
   const half = put(8).slice(0, 40);

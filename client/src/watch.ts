@@ -41,6 +41,11 @@ export interface WatchOptions extends KeyRange {
   readonly key?: Bytes;
   /** The revision at which the watch starts. Defaults to the next one. */
   readonly revision?: number;
+  /**
+   * Ends the watch once all changes up to this revision are delivered. If that revision has no
+   * matching change, the watch ends at the node's next progress report, within about 5 s.
+   */
+  readonly untilRevision?: number;
   /** The ID of the cluster that `revision` came from. Defaults to the first one that responds. */
   readonly clusterId?: string;
   /** Called with the error when a connection fails, and with null when the watch has resumed. */
@@ -61,6 +66,7 @@ const watchChecks: Checks<WatchOptions> = {
   start: bytesRule,
   end: bytesRule,
   revision: revisionRule,
+  untilRevision: revisionRule,
   clusterId: textRule,
   onStatus: functionRule,
   only: onlyRule,
@@ -130,6 +136,7 @@ export async function* watchChanges(
   callOptionsOf(options, watchChecks);
   const {
     revision,
+    untilRevision: until = Number.POSITIVE_INFINITY,
     clusterId = null,
     onStatus = () => undefined,
     signal: callerSignal,
@@ -138,10 +145,11 @@ export async function* watchChanges(
   const path = pathOf(rest);
   const signals = [parts.closing, ...(callerSignal === undefined ? [] : [callerSignal])];
   const signal = AbortSignal.any(signals);
-  const position: Position = { from: revision ?? null, clusterId, failures: 0 };
+  const position: Position = { from: revision ?? null, until, clusterId, failures: 0 };
   while (!signal.aborted) {
     try {
       yield* follow({ ...parts, signal, onStatus }, path, position);
+      if ((position.from ?? 0) > until) return;
     } catch (error) {
       if (signal.aborted) break;
       if (error instanceof KVClientError) onStatus(error);
@@ -162,6 +170,8 @@ export async function* watchChanges(
 interface Position {
   /** The first revision that wasn't delivered yet; null until a node reports where it starts. */
   from: number | null;
+  /** The last revision to deliver. */
+  readonly until: number;
   /** The ID of the cluster being watched, or null before the first response. */
   clusterId: string | null;
   /** The number of consecutive connections that delivered nothing. */
@@ -201,7 +211,8 @@ async function* follow(
       if (isFirst) parts.onStatus(null);
       isFirst = false;
       position.from = delivered.revision + 1;
-      if (delivered.changes.length > 0) yield delivered;
+      if (delivered.changes.length > 0 && delivered.revision <= position.until) yield delivered;
+      if (position.from > position.until) return;
     }
   } catch (error) {
     throw toClientError(error, url);

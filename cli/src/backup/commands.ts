@@ -1,4 +1,4 @@
-/** Declares `kv backup`, `kv demote` and `kv promote`, whose code is loaded on demand. */
+/** Declares `kv backup`, `undo`, `demote` and `promote`, whose code is loaded on demand. */
 import { type Command, Option } from "commander";
 import { lazily } from "../commands/lazy.ts";
 import { actionOf, type Task } from "../session.ts";
@@ -35,13 +35,42 @@ const archive = () => import("./archive.ts");
 
 /** Declares a command that decrypts the archive. */
 function addReader(group: Command, name: string): Command {
-  return group
-    .command(`${name} [url]`)
+  return withReaderOptions(group.command(`${name} [url]`));
+}
+
+function withReaderOptions(command: Command): Command {
+  return command
     .option("--timeline <id>", "the timeline to read, if not the cluster's own")
     .option("--key-ring <file>", "the key ring of the archived cluster")
     .option("--recovery-key <file>", "a recovery key, instead of the key ring")
     .option("--key-service <socket>", "the key service that has wrapped the keys")
     .option("--scratch <directory>", "where to put temporary data, up to the store's size");
+}
+
+const UNDO_HELP = `
+It reads the store's history, and the archive if that is compacted. Objects that
+exist stay as they are. The exit code is 4 if an object couldn't be restored.
+
+Examples:
+  kv undo namespace/shop
+  kv undo deployment/web -n shop --dry-run
+  kv undo configmaps -n shop --prefix /tenant-a/ --to 15m`;
+
+export function addUndoCommand(program: Command, streams: CliStreams): void {
+  const command = program
+    .command("undo <kind> [name]")
+    .description("bring a deleted namespace, kind or object back into a running Kubernetes")
+    .option("--prefix <prefix>", "the API server's --etcd-prefix", "/registry/")
+    .option("-n, --namespace <name>", 'the namespace of the objects (default: "default")')
+    .option("--to <point>", "a revision, a time, or an age (default: before the last deletion)")
+    .option("--dry-run", "only show the plan")
+    .option("--yes", "don't ask for confirmation")
+    .option("--force", "don't wait for a terminating namespace; stop its controller first")
+    .option("--archive <url>", "the archive, as for kv backup")
+    .option("--from <point>", "search the archive from here on (default: the last hour)");
+  withReaderOptions(command)
+    .addHelpText("after", UNDO_HELP)
+    .action(run(streams, () => import("../undo/command.ts"), "undo"));
 }
 
 export function addBackupCommands(program: Command, streams: CliStreams): void {

@@ -59,6 +59,15 @@ test("restoring a prefix never writes or deletes a key that has a lease, either 
   );
 });
 
+test("restoring a prefix never writes or deletes Kubernetes' Leases and Events", async () => {
+  const past = 'p/events/a/b=k8s\0 p/events/a/c=plain p/leases/a/b=k8s\0old p/leases/a/c={"kind":"Lease",';
+  const live = "p/leases/a/b=k8s\0new p/leases/a/new=k8s:enc:";
+  assert.equal(
+    await writesOf(dumpOf(`${past} p/pods/leases/b=k8s\0`), live),
+    "p/events/a/c=plain@0 p/pods/leases/b=k8s\0@0",
+  );
+});
+
 test("a restore into another prefix compares the backup's keys with the existing keys under that target prefix", async () => {
   assert.equal(await writesOf(dumpOf("p/a=1 p/b=1"), "old/a=1", { into: "old/" }), "old/b=1@0");
 });

@@ -17,7 +17,8 @@ export type Action =
   | "unchanged"
   | "keepChanged"
   | "keepNewer"
-  | "skipLeased";
+  | "skipLeased"
+  | "skipKubernetes";
 
 const EXAMPLES_MAX = 10;
 
@@ -52,11 +53,22 @@ export interface PlanParts {
 interface ArchivedKey {
   readonly key: Buffer;
   readonly value: Buffer;
+  readonly modRevision: number;
   readonly hasLease: boolean;
+}
+
+/** Whether a key is one of Kubernetes' Leases or Events. An old Lease would depose a leader. */
+function isLeaseOrEvent({ key, value }: Pick<Entry, "key" | "value">): boolean {
+  const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
+  return (
+    /^(k8s\0|k8s:enc:|\{"kind":"(Lease|LeaseCandidate|Event)",)/.test(text(value.subarray(0, 32))) &&
+    /\/(leases|leasecandidates|events)\/[^/]+\/[^/]+$/.test(text(key))
+  );
 }
 
 function chooseAction(mode: Mode, archived: ArchivedKey | null, live: Entry | null): Action {
   if (archived?.hasLease || live?.lease) return "skipLeased";
+  if ([archived, live].some((one) => one !== null && isLeaseOrEvent(one))) return "skipKubernetes";
   if (live === null) return "add";
   if (archived === null) return mode === "mirror" ? "delete" : "keepNewer";
   if (archived.value.equals(live.value)) return "unchanged";
@@ -73,6 +85,7 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
     keepChanged: new Tally(),
     keepNewer: new Tally(),
     skipLeased: new Tally(),
+    skipKubernetes: new Tally(),
   };
   const record = async (key: Uint8Array, archived: ArchivedKey | null, live: Entry | null) => {
     const action = chooseAction(parts.mode, archived, live);
@@ -105,8 +118,8 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
 }
 
 /** Visits each backed-up key, renamed to the target prefix. @returns the backup's revision */
-async function readDump(
-  parts: PlanParts,
+export async function readDump(
+  parts: Pick<PlanParts, "prefix" | "into" | "dump">,
   visit: (key: ArchivedKey) => Promise<void>,
 ): Promise<number> {
   const [prefix, into] = [Buffer.from(parts.prefix), Buffer.from(parts.into)];
@@ -130,6 +143,7 @@ async function readDump(
     await visit({
       key: Buffer.concat([into, key.subarray(prefix.length)]),
       value: Buffer.from(row.valueBase64, "base64"),
+      modRevision: row.modRevision,
       hasLease: row.hasLease,
     });
   }

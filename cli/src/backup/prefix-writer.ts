@@ -4,7 +4,7 @@
  */
 import type { KVStoreClient, Transaction } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
-import type { Batch } from "./plan-file.ts";
+import type { Batch, PlannedWrite } from "./plan-file.ts";
 import { Tally } from "./prefix-plan.ts";
 
 const BATCHES_IN_MEMORY_MAX = 4;
@@ -39,8 +39,27 @@ export class PrefixWriter {
     await drain();
   }
 
+  /**
+   * Writes one batch. If it must be split, the parts keep their order, and the first conflict that
+   * isn't tolerated ends it.
+   *
+   * @returns the write with that conflict, or null
+   */
+  async writeInOrder<Write extends PlannedWrite>(
+    batch: readonly Write[],
+    isTolerated: (write: Write) => boolean,
+  ): Promise<Write | null> {
+    const { count } = this.conflicts;
+    for (const part of await this.#send(batch)) {
+      const conflict = await this.writeInOrder(part, isTolerated);
+      if (conflict !== null) return conflict;
+    }
+    const [only] = batch.length === 1 && this.conflicts.count > count ? batch : [];
+    return only === undefined || isTolerated(only) ? null : only;
+  }
+
   /** Sends a batch. @returns smaller batches to send instead, if the batch had no effect */
-  async #send(batch: Batch): Promise<readonly Batch[]> {
+  async #send<Write extends PlannedWrite>(batch: readonly Write[]): Promise<readonly Write[][]> {
     try {
       const { succeeded } = await this.#client.txn(toTransaction(batch));
       if (succeeded) this.written += batch.length;
@@ -64,7 +83,7 @@ function toTransaction(batch: Batch): Transaction {
   };
 }
 
-function halve(batch: Batch): readonly Batch[] {
+function halve<Write>(batch: readonly Write[]): readonly Write[][] {
   const middle = Math.ceil(batch.length / 2);
   return [batch.slice(0, middle), batch.slice(middle)];
 }

@@ -1,6 +1,6 @@
 /** `kv backup restore-prefix`: shows a plan, asks for confirmation, and applies that plan. */
 import { tmpdir } from "node:os";
-import type { KVStoreClient } from "@kvcluster/client";
+import type { EntryPage, KVStoreClient } from "@kvcluster/client";
 import { ConditionFailedError, UsageError } from "../exit-codes.ts";
 import type { Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
@@ -59,14 +59,8 @@ async function makePlan(
     words: ["dump", archiveUrl(session, words)],
     flags: { ...(await ownReaderFlags(session, words, flags)), prefix: prefix || undefined },
   };
-  // Reads one key to get the cluster ID. A wrong address or token fails here, before the download.
-  const { value: page } = await client
-    .pages({ prefix: into, limit: 1, keysOnly: true, signal })
-    .next();
-  const isNamed = (words[0] ?? session.streams.env["KV_ARCHIVE"]) !== undefined;
-  if (!isNamed && page?.clusterId !== localRecord(session).clusterId) {
-    throw new UsageError(`${session.clusterName} isn't the local cluster: pass the archive's URL`);
-  }
+  const pages = client.pages({ prefix: into, limit: 1, keysOnly: true, signal });
+  await assertOwnArchive(session, words, pages);
   return await planPrefix({
     prefix,
     into,
@@ -75,6 +69,22 @@ async function makePlan(
     live: liveEntries(client, into, signal),
     onWrite: (write) => (flags.dryRun === true ? Promise.resolve() : file.add(write)),
   });
+}
+
+/**
+ * Rejects the local cluster's archive as the default for another cluster. It reads a page to get
+ * the cluster ID, so a wrong address or token fails here, before the download.
+ */
+export async function assertOwnArchive(
+  session: Session,
+  words: readonly string[],
+  pages: AsyncIterator<EntryPage, void>,
+): Promise<void> {
+  const { value: page } = await pages.next();
+  const isNamed = (words[0] ?? session.streams.env["KV_ARCHIVE"]) !== undefined;
+  if (!isNamed && page?.clusterId !== localRecord(session).clusterId) {
+    throw new UsageError(`${session.clusterName} isn't the local cluster: pass the archive's URL`);
+  }
 }
 
 async function* withProgress(
@@ -146,6 +156,7 @@ async function printPlan(session: Session, { revision, keys }: PrefixPlan): Prom
     "keep: changed since": keys.keepChanged,
     "keep: created since": keys.keepNewer,
     "skip: has a lease": keys.skipLeased,
+    "skip: Lease or Event": keys.skipKubernetes,
   })
     .filter(([, { count }]) => count > 0)
     .map(([action, tally]) => [action, String(tally.count), listExamples(tally, 3)]);

@@ -33,10 +33,18 @@ export function localRecord({ flags, streams: { env } }: Session): LocalRecord {
   return isLocal && existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
 }
 
-/** Returns the archive's URL. @throws UsageError if no archive is configured */
-export function archiveUrl(session: Session, [given]: readonly string[]): string {
+function configuredUrl(session: Session, [given]: readonly string[]): string | undefined {
   const { standby, archive } = localRecord(session);
-  const url = given ?? session.streams.env["KV_ARCHIVE"] ?? (standby ?? archive)?.url;
+  return given ?? session.streams.env["KV_ARCHIVE"] ?? (standby ?? archive)?.url;
+}
+
+export function hasArchive(session: Session, words: readonly string[]): boolean {
+  return configuredUrl(session, words) !== undefined;
+}
+
+/** Returns the archive's URL. @throws UsageError if no archive is configured */
+export function archiveUrl(session: Session, words: readonly string[]): string {
+  const url = configuredUrl(session, words);
   if (url !== undefined && /^(file|s3):\/\//.test(url)) return url;
   throw new UsageError(
     "pass the archive's URL or set KV_ARCHIVE: file:///DIRECTORY or s3://BUCKET/PREFIX",
