@@ -42,6 +42,7 @@ const groups: readonly Group[] = [
       "operations/archive.md",
       "operations/archive-kubernetes.md",
       "operations/archive-buckets.md",
+      "operations/undo.md",
       "operations/recovery.md",
       "operations/encryption-keys.md",
       "operations/conditions.md",

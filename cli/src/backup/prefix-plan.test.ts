@@ -60,7 +60,8 @@ test("restoring a prefix never writes or deletes a key that has a lease, either 
 });
 
 test("restoring a prefix never writes or deletes Kubernetes' Leases and Events", async () => {
-  const past = 'p/events/a/b=k8s\0 p/events/a/c=plain p/leases/a/b=k8s\0old p/leases/a/c={"kind":"Lease",';
+  const past =
+    'p/events/a/b=k8s\0 p/events/a/c=plain p/leases/a/b=k8s\0old p/leases/a/c={"kind":"Lease",';
   const live = "p/leases/a/b=k8s\0new p/leases/a/new=k8s:enc:";
   assert.equal(
     await writesOf(dumpOf(`${past} p/pods/leases/b=k8s\0`), live),

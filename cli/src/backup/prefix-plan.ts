@@ -61,8 +61,9 @@ interface ArchivedKey {
 function isLeaseOrEvent({ key, value }: Pick<Entry, "key" | "value">): boolean {
   const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
   return (
-    /^(k8s\0|k8s:enc:|\{"kind":"(Lease|LeaseCandidate|Event)",)/.test(text(value.subarray(0, 32))) &&
-    /\/(leases|leasecandidates|events)\/[^/]+\/[^/]+$/.test(text(key))
+    /^(k8s\0|k8s:enc:|\{"kind":"(Lease|LeaseCandidate|Event)",)/.test(
+      text(value.subarray(0, 32)),
+    ) && /\/(leases|leasecandidates|events)\/[^/]+\/[^/]+$/.test(text(key))
   );
 }
 

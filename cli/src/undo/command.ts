@@ -170,7 +170,10 @@ async function apply(run: Run, plan: DatedPlan, writer: PrefixWriter): Promise<v
     await withSignal(session, async (signal) => {
       for (const restores of transactionsOf(plan.restores)) {
         signal.throwIfAborted();
-        const writes = restores.map((one) => ({ ...one, key: Buffer.from(prefix + one.item.path) }));
+        const writes = restores.map((one) => ({
+          ...one,
+          key: Buffer.from(prefix + one.item.path),
+        }));
         // It's normal that the controller of a restored owner is faster than the undo.
         const conflict = await writer.writeInOrder(writes, ({ depth }) => depth > 0);
         if (conflict === null) continue;
@@ -180,7 +183,9 @@ async function apply(run: Run, plan: DatedPlan, writer: PrefixWriter): Promise<v
   } catch (error) {
     const [{ written }, total, { revision }] = [writer, plan.restores.length, plan];
     const text = `stopped after ${written} of ${total} objects. Continue with --to ${revision}`;
-    await session.note(session.wantsDocuments ? JSON.stringify({ written, total, revision }) : text);
+    await session.note(
+      session.wantsDocuments ? JSON.stringify({ written, total, revision }) : text,
+    );
     throw error;
   }
 }

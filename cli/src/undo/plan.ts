@@ -212,7 +212,9 @@ class Judge {
     const [past, live] = [this.#past.get(path), this.#live.get(path)];
     if (live !== undefined && !isVolumeKept(live, item)) return false;
     if (live?.isTerminating === false) return true;
-    return past !== undefined && isVolumeKept(live ?? past, item) && isRestore(this.verdictOn(past));
+    return (
+      past !== undefined && isVolumeKept(live ?? past, item) && isRestore(this.verdictOn(past))
+    );
   }
 }
 
@@ -282,7 +284,8 @@ export function planUndo(parts: PlanParts): UndoPlan {
     if (isRestore(verdict)) restores.push(verdict);
     else omissions.push(verdict);
     // The named object exists if an earlier undo was interrupted before its dependents.
-    const isResumed = verdict.action === "exists" && target.name !== null && isNamedBy(target, item);
+    const isResumed =
+      verdict.action === "exists" && target.name !== null && isNamedBy(target, item);
     const required = isRestore(verdict) ? judge.requirementsOf(verdict) : [];
     const owned = isRestore(verdict) || isResumed ? (dependents.get(item.uid) ?? []) : [];
     for (const other of [...required, ...owned]) {

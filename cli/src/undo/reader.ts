@@ -181,7 +181,12 @@ export class ObjectReader {
     return changes.flatMap(({ revision, timeMs, keys }) =>
       keys
         .filter(({ key = "" }) => this.#locate(Buffer.from(key), selection) !== null)
-        .map(({ key = "" }) => ({ type: "delete", path: key.slice(prefix.length), revision, timeMs })),
+        .map(({ key = "" }) => ({
+          type: "delete",
+          path: key.slice(prefix.length),
+          revision,
+          timeMs,
+        })),
     );
   }
 
@@ -204,7 +209,8 @@ export class ObjectReader {
   ): Promise<readonly Change[]> {
     const { client, prefix, signal } = this.#parts;
     const [selection, keys] = [selectionOf(target), prefix + pathOfTarget(target)];
-    const range = target.name === null ? { prefix: keys } : ({ key: keys, only: "delete" } as const);
+    const range =
+      target.name === null ? { prefix: keys } : ({ key: keys, only: "delete" } as const);
     const found: Change[] = [];
     for await (const { revision, changes } of client.watch({ ...range, ...span, signal })) {
       for (const { key, entry } of changes) {

@@ -75,7 +75,9 @@ function serviceLossesOf(service: StoredItem): readonly string[] {
 /** Returns what the user must know before confirming, one line for each kind and problem. */
 export function warningsOf({ restores, omissions }: UndoPlan, revision: number): readonly string[] {
   const problems = [
-    ...omissions.flatMap(({ item, reason }) => (reason === undefined ? [] : { item, text: reason })),
+    ...omissions.flatMap(({ item, reason }) =>
+      reason === undefined ? [] : { item, text: reason },
+    ),
     ...restores.flatMap((one) => lossesOf(one, revision).map((text) => ({ item: one.item, text }))),
   ];
   const groups = Map.groupBy(problems, ({ item, text }) => `${item.kind} ${text}`);
@@ -83,7 +85,10 @@ export function warningsOf({ restores, omissions }: UndoPlan, revision: number):
     const names = listNames(group.map(({ item }) => item.name));
     return escapeControls(`${group[0]?.item.kind} ${names}: ${group[0]?.text}`);
   });
-  const hasPods = omissions.some(({ action, item }) => action === "recreated" && item.kind === "Pod");
-  const pods = "controllers start new Pods, without the old ones' memory, logs and emptyDir volumes";
+  const hasPods = omissions.some(
+    ({ action, item }) => action === "recreated" && item.kind === "Pod",
+  );
+  const pods =
+    "controllers start new Pods, without the old ones' memory, logs and emptyDir volumes";
   return hasPods ? [...lines, pods] : lines;
 }

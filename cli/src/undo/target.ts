@@ -27,7 +27,9 @@ export function parseWords(words: readonly string[], namespace: string | undefin
     throw new UsageError("name a kind or one object, such as configmaps or namespace/shop");
   }
   if (namespace !== undefined && !/^[a-z0-9-]+$/.test(namespace)) {
-    throw new UsageError(`--namespace must be a namespace's name, got ${JSON.stringify(namespace)}`);
+    throw new UsageError(
+      `--namespace must be a namespace's name, got ${JSON.stringify(namespace)}`,
+    );
   }
   return { resource, name, namespace };
 }
@@ -52,7 +54,8 @@ export async function resolveTarget(
   readDefinitions: () => Promise<readonly StoredItem[]>,
 ): Promise<Target> {
   const own = resourcesNamed(text, builtInResources);
-  const found = own.length > 0 ? own : resourcesNamed(text, (await readDefinitions()).map(resourceOf));
+  const found =
+    own.length > 0 ? own : resourcesNamed(text, (await readDefinitions()).map(resourceOf));
   const [resource] = found;
   if (resource === undefined) {
     throw new UsageError(
