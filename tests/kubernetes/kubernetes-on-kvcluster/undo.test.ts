@@ -26,6 +26,7 @@ spec:
 
 /** A Deployment that serves a ConfigMap and a Secret, and a Pod without an owner. */
 const application = `
+---
 { apiVersion: v1, kind: ConfigMap, metadata: { name: pages }, data: { page: hello } }
 ---
 { apiVersion: v1, kind: Secret, metadata: { name: words }, stringData: { word: secret } }
@@ -147,7 +148,7 @@ test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
   await reachLab();
   const kube = await Kube.connect();
   t.after(() => kube.close());
-  const endpoints = store.nodes.map(({ url }) => url).join();
+  const endpoints = store.nodes.map(({ clientAddress }) => `https://${clientAddress}`).join();
   const undo = async (words: string): Promise<string> => {
     const flags = ["--yes", "--endpoints", endpoints, "--ca-file", caFile];
     const output = await startKv(t, store, ["undo", ...words.split(" "), ...flags]).exits(0);
