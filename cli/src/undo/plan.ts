@@ -247,7 +247,7 @@ function inWriteOrder(restores: readonly Restore[]): readonly Restore[] {
   };
   for (const restore of sorted) visit(restore);
   // Objects that own each other have no valid order.
-  return [...ordered.union(new Set(sorted))];
+  return [...new Set([...ordered, ...sorted])];
 }
 
 /** Groups things by the UIDs of their objects' owners. */
