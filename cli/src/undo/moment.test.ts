@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { beforeTermination, type Change, findMoment } from "./moment.ts";
 import { itemAt } from "../../testing/stored-items.ts";
+import { beforeTermination, type Change, findMoment } from "./moment.ts";
 import type { StoredItem } from "./stored-item.ts";
 
 /** Finds the moment in steps such as `put:a mark:a delete:a@90`. Step 1 has revision 1. */

@@ -56,7 +56,10 @@ kind: Service
 metadata: { name: db }
 spec: { selector: { app: db }, ports: [{ port: 80 }] }
 ---
-${deploymentOf("db", CLAIMS.map((name) => `persistentVolumeClaim: { claimName: ${name} }`))}
+${deploymentOf(
+  "db",
+  CLAIMS.map((name) => `persistentVolumeClaim: { claimName: ${name} }`),
+)}
 `;
 
 function claimOf(name: string): string {
