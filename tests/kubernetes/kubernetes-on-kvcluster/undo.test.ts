@@ -151,7 +151,7 @@ test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
   await reachLab();
   const kube = await Kube.connect();
   t.after(() => kube.close());
-  const endpoints = store.nodes.map(({ clientAddress }) => `https://${clientAddress}`).join();
+  const endpoints = store.nodes.map(({ clientAddress }) => clientAddress).join();
   const undo = async (words: string): Promise<string> => {
     const flags = ["--yes", "--endpoints", endpoints, "--ca-file", caFile];
     const output = await startKv(t, store, ["undo", ...words.split(" "), ...flags]).exits(0);
