@@ -218,6 +218,55 @@ const accessErrors = {
       "had no effect.",
     action: "Retry after the time in Retry-After, or ask an administrator to raise the limit.",
   },
+  USER_NOT_FOUND: {
+    status: 404,
+    title: "No such user",
+    retryable: false,
+    meaning: "No user has this name.",
+    action: "List the users with GET /v1/users.",
+  },
+  USER_EXISTS: {
+    status: 409,
+    title: "User exists",
+    retryable: false,
+    meaning: "A user with this name already exists. Nothing was changed.",
+    action: "Choose another name, or change the existing user.",
+  },
+  ROLE_NOT_FOUND: {
+    status: 404,
+    title: "No such role",
+    retryable: false,
+    meaning: "No role has this name. Nothing was changed.",
+    action: "Create the role before you grant it. GET /v1/roles lists the roles.",
+  },
+  ROLE_EXISTS: {
+    status: 409,
+    title: "Role exists",
+    retryable: false,
+    meaning: "A role with this name already exists. Only etcd's API returns this.",
+    action: "Choose another name, or change the existing role.",
+  },
+  ROLE_NOT_GRANTED: {
+    status: 409,
+    title: "Role not granted",
+    retryable: false,
+    meaning: "The user doesn't have the role to revoke. Only etcd's API returns this.",
+    action: "List the user's roles with `etcdctl user get`.",
+  },
+  PERMISSION_NOT_GRANTED: {
+    status: 409,
+    title: "Permission not granted",
+    retryable: false,
+    meaning: "The role has no permission with exactly this range. Only etcd's API returns this.",
+    action: "List the role's permissions with `etcdctl role get`.",
+  },
+  TOO_MANY_USERS: {
+    status: 409,
+    title: "Too many users or roles",
+    retryable: false,
+    meaning: "The users and roles would exceed their limit in number or size. Nothing was changed.",
+    action: "Delete unused users, roles or permissions.",
+  },
 } satisfies Readonly<Record<string, ErrorInfo>>;
 type AccessErrorCode = keyof typeof accessErrors;
 

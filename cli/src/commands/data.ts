@@ -8,7 +8,7 @@ import type { ObjectPrinter } from "../output/kubernetes-objects.ts";
 import { Progress, sizeOfInput } from "../output/progress.ts";
 import { PREFIX_OPTION } from "../prefix-argument.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
-import { parseCount } from "../settings.ts";
+import { assertNamed, parseCount } from "../settings.ts";
 import { type CliStreams, linesOf, write } from "../streams.ts";
 import { parseBatchLine } from "./batch-input.ts";
 import { countOnce } from "./inspect.ts";
@@ -29,7 +29,7 @@ interface ExportFlags {
 }
 
 /** Converts an entry to the JSON format that `kv batch` and `kv import` accept. */
-function toItem({ key, value }: Entry): object {
+export function toItem({ key, value }: Pick<Entry, "key" | "value">): object {
   return {
     type: "put",
     ...jsonBytes("key", key),
@@ -82,6 +82,7 @@ async function exportKeys(
 }
 
 interface ImportFlags {
+  readonly into?: string;
   readonly fromLine?: string;
 }
 
@@ -97,8 +98,14 @@ function importKeys(
   });
 }
 
+function withPrefix(item: BatchItem, prefix: string | undefined): BatchItem {
+  if (prefix === undefined) return item;
+  return { ...item, key: Buffer.concat([Buffer.from(prefix), Buffer.from(item.key)]) };
+}
+
 async function importLines(session: Session, flags: ImportFlags): Promise<void> {
   const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");
+  assertNamed("--into", flags.into);
   const progress = new Progress(session, "imported");
   let number = 0;
   /** The number of the first line that hasn't been written yet. */
@@ -122,7 +129,7 @@ async function importLines(session: Session, flags: ImportFlags): Promise<void> 
         number += 1;
         bytes += Buffer.byteLength(line) + 1;
         if (number < first || line.trim() === "") continue;
-        items.push(parseBatchLine(line, number));
+        items.push(withPrefix(parseBatchLine(line, number), flags.into));
         chars += line.length;
       }
       await send();
@@ -197,6 +204,7 @@ export function addDataCommands(program: Command, streams: CliStreams): void {
   program
     .command("import")
     .description("import the output of kv export from standard input; other keys are kept")
+    .option("--into <prefix>", "put this before each key, as for the output of kv tenants export")
     .option("--from-line <n>", "continue an import that failed")
     .action(actionOf(streams, importKeys));
   addObjectFlags(program.command("history <key>"))

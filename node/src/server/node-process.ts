@@ -150,15 +150,17 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     watches: () => service.watches.stats(),
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
+    tenants: () => service.tenants.usage(),
     audit: () => audit?.stats() ?? null,
     shard: config.sharding.shard,
     sharding: () => shardingStats(node.shards.current()),
     backup: () => node.backupStats(),
   });
   metrics = made;
-  const keeping = setInterval(() => made.keepHistory(Date.now()), HISTORY_TICK_MS).unref();
+  const keeping = setInterval(() => tick(made, service), HISTORY_TICK_MS).unref();
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
+  service.userSync.start();
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
   return {
     httpAddress: servers.httpAddress,
@@ -168,6 +170,11 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
       clearInterval(keeping);
     },
   };
+}
+
+function tick(metrics: Metrics, { tenants }: Service): void {
+  metrics.keepHistory(Date.now());
+  tenants.refresh();
 }
 
 function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog | null> {
@@ -238,6 +245,7 @@ async function serveReason(
     watches: () => service.watches.stats(),
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
+    tenants: () => service.tenants.usage(),
     audit: () => audit?.stats() ?? null,
     shard: setup.config.sharding.shard,
     sharding: () => null,
@@ -249,6 +257,7 @@ async function serveReason(
 async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await Promise.all([api.close(), etcd?.close()]);
   api.options.service.logins.stop();
+  api.options.service.userSync.stop();
   await metrics.close();
 }
 
@@ -324,7 +333,7 @@ function makeService(
     peers,
     shards,
     backup,
-    ...(usage === undefined ? {} : { usage }),
+    ...(usage === undefined ? {} : { usage, observer: usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });
 }

@@ -13,6 +13,7 @@ export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
 export { type LoginRenewals, renewalPageSchema } from "./admin/login-sync.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
 export { type ShardingStats, shardingStats } from "./admin/sharding.ts";
+export type { NamedUsage } from "./admin/tenants.ts";
 export {
   type Access,
   type AdmittedCall,
@@ -29,6 +30,7 @@ export {
   type AuditReservation,
   type AuditStats,
   charsOf,
+  describePermissions,
   type LazyAuditEntry,
   recordExpiry,
 } from "./audit.ts";
@@ -46,6 +48,7 @@ export {
   type GetResult,
   keyToJson,
   type RangePage,
+  rangeToJson,
 } from "./kv/keys.ts";
 export type { KeyOfRange, Row, StoredKey } from "./kv/read-view.ts";
 export type { RangeQuery, Selection, SortOrder } from "./kv/selection.ts";
@@ -65,7 +68,25 @@ export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
 export { Semaphore, ShardSemaphores } from "./limits/semaphore.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
-export type { AppliedEvent, Change } from "./watch/changes.ts";
+export {
+  type Directory,
+  findRole,
+  findUser,
+  getRole,
+  getUser,
+  isSameRange,
+  PERMISSIONS_PER_ROLE_MAX,
+  permissionsOf,
+  type StoredPermission,
+  type StoredRole,
+  type StoredUser,
+  withNewUser,
+  withoutRole,
+  withoutUser,
+  withRole,
+  withUser,
+} from "./users/directory.ts";
+export type { AppliedEvent, ClientChange } from "./watch/changes.ts";
 export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";
 export type { EventBatch, EventSource, WatchEncoder, WatchStream } from "./watch/stream.ts";

@@ -57,6 +57,7 @@ const map: ShardMap = {
   })),
   prefixes: ["p"],
   balances: true,
+  dedicated: [{ shard: 1, prefix: "p" }],
   retainMs: 2,
   goal: { ...interval, to: 1 },
   move,
@@ -180,7 +181,7 @@ const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "ar
   grantLease: { lease, ttlMs: 1, owner: "o", leasesMax: 2 },
   reject: { code: "CONFLICT" },
   idempotent: { mark, command: { type: "reject", code: "CONFLICT" } },
-  revokeLease: { lease, prefixes: [key] },
+  revokeLease: { lease, intervals: [interval] },
   expireLease: { lease, term: 1, grantedAt: 2 },
   checkpointLeases: { term: 1, clockMs: 2, idle: [{ lease, grantedAt: 3 }], renewed: [] },
   compact: { revision },
@@ -198,6 +199,7 @@ const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "ar
     values: [{ key, modRevision: revision, value }],
   },
   stamped: { stamp, command: { type: "shard", step: { type: "advance" } } },
+  setUsers: { version: 1, sealed: value, isResealed: true },
 });
 
 export const SAMPLE_COMMANDS: readonly Command[] = [

@@ -8,11 +8,8 @@ import { connect, type Socket } from "node:net";
 import { type ClientLimits, KVStoreClient, type KVStoreClientOptions } from "@kvcluster/client";
 import type { KvClaim } from "@kvcluster/protocol";
 import type { KVCluster, ObservedPod } from "../model/index.ts";
-import { podHost, ports } from "../model/index.ts";
+import { OPERATOR_NAME, podHost, ports } from "../model/index.ts";
 import type { ClusterKey, NodeAccess } from "../reconcile/index.ts";
-
-/** The `sub` of the operator's tokens, for the nodes' logs. */
-const OPERATOR_NAME = "kvcluster-operator";
 
 /** The operator's tokens grant only `admin`, because it never reads keys. */
 const grants: KvClaim = [{ prefix: "", verbs: ["admin"] }];
@@ -26,7 +23,8 @@ const limits = {
   connectionsPerEndpointMax: 4,
   // Keep idle connections longer than the time between two reconciles, so that they're reused.
   idleTimeoutMs: 45_000,
-  responseBytesMax: 1_048_576,
+  // The largest response is the list of users, of which a store holds 512 KiB in binary.
+  responseBytesMax: 4_194_304,
 } as const satisfies Partial<ClientLimits>;
 
 /** Base URL of a pod's client port, or null while it has no address. */

@@ -12,8 +12,9 @@ import {
 import { type Action, ApiError, type RulesFilter } from "../../service/index.ts";
 import type { VerificationKey } from "../tokens/keys.ts";
 import { type AuthRules, CERTIFICATE_ISSUER } from "../tokens/verifier.ts";
-import { allowsEverything, allowsKey, type KeyGrant, toGrant } from "./grants.ts";
-import { type CompiledPolicy, matchesPolicy } from "./policies.ts";
+import { allowsEverything, allowsKey, isPrefixGrant, type KeyGrant, toGrant } from "./grants.ts";
+import { confine } from "./namespaces.ts";
+import { type CompiledPolicy, matchesPolicy, namespacesOfPolicies } from "./policies.ts";
 
 function describeKey({
   name,
@@ -55,7 +56,8 @@ export function findUnmatchableReason(
     return `a certificate has no claim ${claim}, only iss and sub`;
   }
   if (issuers.includes(USER_ISSUER)) {
-    const names = [...rules.policies.users.keys()];
+    if (rules.users === undefined) return null;
+    const { names } = rules.users;
     if (names.some((name) => matchesPolicy(policy, { iss: USER_ISSUER, sub: name }))) return null;
     if (issuers.length === 1) return "no user matches it; users have only the claims iss and sub";
   }
@@ -97,6 +99,29 @@ function withIssuer(claims: Claims, rules: AuthRules): Claims {
   throw new ApiError("INVALID_PARAMETER", `the claims need iss, as policies name ${known}`);
 }
 
+/** Returns the user that a token or certificate with these claims stands for. */
+function userOf({ users }: AuthRules, { iss, sub }: Claims) {
+  const isUser = iss === USER_ISSUER || iss === CERTIFICATE_ISSUER;
+  return isUser && typeof sub === "string" ? users?.get(sub) : undefined;
+}
+
+/** Lists the users whose roles allow an action, each like a policy with its grants on prefixes. */
+function rolesAllowing(rules: AuthRules, action: Action, claims: Claims | null): PolicyInForce[] {
+  return (rules.users?.names ?? []).flatMap((sub) => {
+    const match = { iss: USER_ISSUER, sub };
+    const user = (claims?.["sub"] ?? sub) === sub && userOf(rules, { ...match, ...claims });
+    if (!user) return [];
+    const { namespace } = user;
+    const scope = [namespace, ...namespacesOfPolicies(rules.policies, match)];
+    const allowing = user.grants.filter((grant) =>
+      confine([grant], scope).grants.some((one) => allows(one, action)),
+    );
+    if (allowing.length === 0) return [];
+    const grants = allowing.filter(isPrefixGrant).map(toGrant);
+    return [{ name: `(roles of ${sub})`, match, ...(namespace && { namespace }), grants }];
+  });
+}
+
 /** Lists the matching rules. @throws ApiError INVALID_PARAMETER if the issuer is ambiguous */
 export function effectiveRules(
   rules: AuthRules,
@@ -107,13 +132,27 @@ export function effectiveRules(
   const issuers = issuer === undefined ? undefined : [issuer].flat();
   const policies = rules.policies.policies.flatMap((policy): PolicyInForce[] => {
     if (claims !== null && !matchesPolicy(policy, claims)) return [];
-    const grants = policy.grants.filter((grant) => action === null || allows(grant, action));
+    const { name, match, namespace, limits } = policy;
+    const scope =
+      claims === null
+        ? [namespace]
+        : [userOf(rules, claims)?.namespace, ...namespacesOfPolicies(rules.policies, claims)];
+    const grants = policy.grants.filter(
+      (grant) =>
+        action === null || confine([grant], scope).grants.some((one) => allows(one, action)),
+    );
     if (action !== null && grants.length === 0) return [];
     const warning = findUnmatchableReason(policy, rules, issuers);
-    const { name, match, limits } = policy;
-    const shown = { name, match, grants: grants.map(toGrant), limits };
+    const shown = {
+      name,
+      match,
+      ...(namespace && { namespace }),
+      grants: grants.map(toGrant),
+      limits,
+    };
     return [warning === null ? shown : { ...shown, warning }];
   });
+  if (action !== null) policies.push(...rolesAllowing(rules, action, claims));
   const keys = rules.keys.filter(
     (key) =>
       (action === null || key.grants === "trusted") && issuers?.includes(key.issuer) !== false,

@@ -65,7 +65,7 @@ async function respondToBatch(call: Call<object, BatchRequest>): Promise<Respons
 /** What one operation counts toward a body's JSON size limit: an object and eight fields. */
 const PARTS_OF_OPERATION = 9;
 
-function toRange(json: JsonRange, where: string): KeyRange {
+export function toRange(json: JsonRange, where: string): KeyRange {
   const { end, endBase64, prefix = false } = json;
   const given = [end !== undefined, endBase64 !== undefined, prefix].filter((one) => one).length;
   if (given > 1) {
@@ -200,6 +200,7 @@ export const transactionRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/batch",
     access: "write",
+    inNamespace: true,
     partsLimit: ({ batchOperationsMax }) => ({
       // Limit the JSON elements to the outer object, its list, and five for each operation.
       partsMax: 2 + 5 * batchOperationsMax,
@@ -218,6 +219,7 @@ export const transactionRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/txn",
     access: "readOrWrite",
+    inNamespace: true,
     partsLimit: ({ batchOperationsMax }) => ({
       // Cap the JSON size at that of four full batches, to leave room for comparisons and branches.
       partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
