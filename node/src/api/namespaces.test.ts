@@ -434,15 +434,15 @@ test("a policy confines a token's own grants, and two namespaces deny everything
 
 test("a stream ends when its client's namespace changes", async () => {
   using directory = makeDirectory();
-  const path = directory.write("policies", policiesIn("red/"));
+  const path = directory.write("policies", policiesIn("red/app/"));
   await using node = await startApis(`--auth.policiesFile=${path}`);
   const call = node.call(named("GET /v1/watch"), node.bearer([], "app"), {
     path: "/v1/watch?prefix=",
   });
   await call.head;
-  directory.write("policies", policiesIn("r"));
+  directory.write("policies", policiesIn("red/"));
   await node.auth.reload();
-  await new Client(node, node.bearer()).send("PUT /v1/kv/red/a", "x");
+  await new Client(node, node.bearer()).send("PUT /v1/kv/red/app/a", "x");
   assert.match(await call.read(), /TOKEN_INVALID/);
   assert.doesNotMatch(call.received, /"put"/);
 });
