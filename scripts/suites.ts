@@ -137,7 +137,7 @@ export const suites: readonly Suite[] = [
     tier: "test-long",
     isExclusive: true,
     fileMinutesMax: 60,
-    findObstacle: needs("apt-get", "go", "micromamba"),
+    findObstacle: needs("apt-get", "go", "micromamba", "kube-apiserver"),
   },
   {
     name: "slow-links",
@@ -169,6 +169,13 @@ export const suites: readonly Suite[] = [
     isExclusive: true,
     fileMinutesMax: 120,
     findObstacle: () => whyNoSpace(10) ?? needs("go", "etcd", "kube-apiserver")(),
+  },
+  {
+    name: "control-planes",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 40,
+    findObstacle: () => whyNoSpace(10) ?? needs("etcd", "kube-apiserver")(),
   },
   {
     name: "soak",

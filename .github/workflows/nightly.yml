@@ -24,6 +24,7 @@ jobs:
           - simulation
           - soak
           - large-kubernetes
+          - control-planes
           - operator
           - operator-process
           - fuzz

@@ -20,7 +20,7 @@ export const apiServerPolicies: string = JSON.stringify({
   ],
 });
 
-interface Options {
+export interface ApiServerOptions {
   readonly endpoints: readonly string[];
   readonly storeCaFile: string;
   /** The API server's server and client certificate. Its config files are written beside it. */
@@ -29,6 +29,8 @@ interface Options {
   readonly caFile: string;
   /** The directories to search for kube-apiserver. The default is PATH. */
   readonly path?: string;
+  /** Flags to add or replace, without their dashes. */
+  readonly flags?: Readonly<Record<string, string>>;
 }
 
 interface Response {
@@ -43,7 +45,7 @@ export class ApiServer implements Disposable {
   readonly #logFile: string;
   readonly #child: ChildProcess;
 
-  private constructor(options: Options, port: number) {
+  private constructor(options: ApiServerOptions, port: number) {
     const { endpoints, certFile, keyFile, path = process.env["PATH"] } = options;
     const add = (name: string, text: string): string => {
       const file = join(dirname(certFile), `${port}-${name}`);
@@ -71,6 +73,7 @@ export class ApiServer implements Disposable {
       "service-account-signing-key-file": key,
       "service-cluster-ip-range": "10.0.0.0/24",
       "endpoint-reconciler-type": "none",
+      ...options.flags,
     };
     const log = openSync(this.#logFile, "a");
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
@@ -82,7 +85,7 @@ export class ApiServer implements Disposable {
   }
 
   /** Starts kube-apiserver, and waits until it's ready and has created its namespaces. */
-  static async start(options: Options, port: number): Promise<ApiServer> {
+  static async start(options: ApiServerOptions, port: number): Promise<ApiServer> {
     const server = new ApiServer(options, port);
     const namespaces = ["default", "kube-public"].map((name) => `/api/v1/namespaces/${name}`);
     try {
@@ -116,9 +119,10 @@ export class ApiServer implements Disposable {
 
   ask(method: string, path: string, document?: object): Promise<Response> {
     return new Promise((resolve, reject) => {
+      const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
       const headers = {
         authorization: `Bearer ${this.token}`,
-        ...(document === undefined ? {} : { "content-type": "application/json" }),
+        ...(document === undefined ? {} : { "content-type": type }),
       };
       const asked = request(this.url + path, { method, headers, ca: this.#ca, timeout: 60_000 });
       asked.once("error", reject);

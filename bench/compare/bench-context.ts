@@ -86,7 +86,7 @@ export async function withSystem<T>(
   const { etcd, isSecure = false, env = {} } = context;
   try {
     const running = await (system === "etcd" && etcd !== null
-      ? startEtcd(etcd, directory, isSecure)
+      ? startEtcd(etcd, directory, { isSecure })
       : startKvCluster(directory, { isSecure, env }));
     const done = new AbortController();
     try {

@@ -36,12 +36,13 @@ interface Installation {
   readonly directory: string;
   /** The members' certificate files, or null to run without TLS. */
   readonly tls: TlsFiles | null;
+  readonly portOffset: number;
 }
 
-function urlsOf({ tls }: Installation): { client: string[]; peer: string[] } {
+function urlsOf({ tls, portOffset }: Installation): { client: string[]; peer: string[] } {
   const scheme = tls === null ? "http" : "https";
   const urls = (base: number): string[] =>
-    MEMBERS.map((id) => `${scheme}://127.0.0.1:${base + id}`);
+    MEMBERS.map((id) => `${scheme}://127.0.0.1:${base + portOffset + id}`);
   return { client: urls(CLIENT_PORT_BASE), peer: urls(PEER_PORT_BASE) };
 }
 
@@ -112,15 +113,21 @@ async function findLeader(urls: readonly string[]): Promise<number | null> {
   return leader === null || at === -1 ? null : at;
 }
 
+interface EtcdChoice {
+  readonly isSecure: boolean;
+  /** An offset for every port, so that several clusters can run at once. Each needs three. */
+  readonly portOffset?: number;
+}
+
 export async function startEtcd(
   binary: string,
   directory: string,
-  isSecure: boolean,
+  { isSecure, portOffset = 0 }: EtcdChoice,
 ): Promise<RunningSystem> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const tls = isSecure ? await createTlsFiles(directory) : null;
   if (tls !== null) trustCa(tls.caFile);
-  const installation: Installation = { binary, directory, tls };
+  const installation: Installation = { binary, directory, tls, portOffset };
   const urls = urlsOf(installation).client;
   const members = MEMBERS.map((_, member) => spawnMember(installation, member));
   const stop = async (): Promise<void> => {
@@ -134,7 +141,7 @@ export async function startEtcd(
     await stop();
     throw error;
   }
-  const endpoints = MEMBERS.map((id) => `127.0.0.1:${CLIENT_PORT_BASE + id}`);
+  const endpoints = MEMBERS.map((id) => `127.0.0.1:${CLIENT_PORT_BASE + portOffset + id}`);
   return {
     target: { system: "etcd", endpoints, token: "", caFile: tls?.caFile ?? "" },
     etcdEndpoints: endpoints,

@@ -73,7 +73,7 @@ const decidedHere = [
 ];
 
 /** Environment variables that tune malloc and V8 for local nodes as they're tuned in Pods. */
-const MEMORY_AS_IN_PODS = {
+export const MEMORY_AS_IN_PODS: Readonly<Record<string, string>> = {
   MALLOC_ARENA_MAX: "2",
   NODE_OPTIONS: "--max-semi-space-size=16",
 };

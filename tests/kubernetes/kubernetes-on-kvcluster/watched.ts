@@ -14,14 +14,15 @@ interface WatchEvent {
 export class Watched {
   readonly #stop = new AbortController();
   readonly #names: string[] = [];
+  readonly #versions: string[] = [];
   readonly #ended: Promise<void>;
   #last = 0n;
   /** The error that ended the watch, unless `close` ended it. */
   #error: unknown = null;
 
   /** Starts a Kubernetes watch. @param url includes the resourceVersion at which it starts */
-  constructor(url: string) {
-    this.#ended = this.#follow(url).catch((error: unknown) => {
+  constructor(url: string, headers: Record<string, string> = {}) {
+    this.#ended = this.#follow(url, headers).catch((error: unknown) => {
       if (!this.#stop.signal.aborted) this.#error = error;
     });
   }
@@ -32,13 +33,19 @@ export class Watched {
     return this.#names;
   }
 
+  /** The resource versions of all events. */
+  get versions(): readonly string[] {
+    if (this.#error !== null) throw this.#error;
+    return this.#versions;
+  }
+
   async close(): Promise<void> {
     this.#stop.abort();
     await this.#ended;
   }
 
-  async #follow(url: string): Promise<void> {
-    const { body, status } = await fetch(url, { signal: this.#stop.signal });
+  async #follow(url: string, headers: Record<string, string>): Promise<void> {
+    const { body, status } = await fetch(url, { headers, signal: this.#stop.signal });
     assert.ok(status === 200 && body !== null, `${url}: ${status}`);
     const lines = createInterface({ input: Readable.fromWeb(body as ReadableStream) });
     for await (const line of lines) this.#take(JSON.parse(line));
@@ -51,6 +58,7 @@ export class Watched {
     const version = BigInt(metadata.resourceVersion);
     assert.ok(version > this.#last, `${version} came after ${this.#last}`);
     this.#last = version;
+    this.#versions.push(metadata.resourceVersion);
     if (type === "ADDED") this.#names.push(metadata.name);
   }
 }

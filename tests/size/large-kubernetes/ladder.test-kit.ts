@@ -63,7 +63,7 @@ export async function* climb(
     pids,
     stop,
   } = await (store === "etcd"
-    ? startEtcd("etcd", data, true)
+    ? startEtcd("etcd", data, { isSecure: true })
     : startKvCluster(data, { env, isSecure: true }));
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(stop);

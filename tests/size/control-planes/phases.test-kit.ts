@@ -1,0 +1,133 @@
+/** The phases of a run: starting the control planes, measuring their stores, and the faults. */
+import { setTimeout } from "node:timers/promises";
+import {
+  anonymousBytes,
+  cpuSeconds,
+  residentBytes,
+} from "../../../bench/compare/running-system.ts";
+import { MIB } from "../../integration/harness/memory-limit.test-kit.ts";
+import { forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
+import type { ShardedStore } from "../../integration/harness/sharded-store.test-kit.ts";
+import { ControlPlane, type Request } from "./control-plane.test-kit.ts";
+import { namespaceOf, type Stores } from "./stores.test-kit.ts";
+
+/** How long the load runs before the measurement, and how long the measurement takes. */
+const STEADY_SECONDS = Number(process.env["STEADY_SECONDS"] || 60);
+/** How long the flood lasts before the move, between the move and the kill, and after the kill. */
+const FAULT_MS = 10_000;
+
+export interface Period {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+export interface Cost {
+  readonly processes: number;
+  /** The mean resident memory of all processes together. */
+  readonly residentMiB: number;
+  /** The part of `residentMiB` that isn't mapped from files, such as the program. */
+  readonly anonymousMiB: number;
+  readonly cpuSeconds: number;
+  readonly requests: readonly Request[];
+}
+
+export interface Faults {
+  readonly floodWritesPerSecond: number;
+  /** From the signal until the leader's process had ended. */
+  readonly kill: Period;
+  /** The requests of all tenants except the one that floods, by what happened meanwhile. */
+  readonly requests: Readonly<Record<string, readonly Request[]>>;
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
+
+async function timed(task: () => Promise<unknown>): Promise<Period> {
+  const fromMs = performance.now();
+  await task();
+  return { fromMs, toMs: performance.now() };
+}
+
+function startedIn(planes: readonly ControlPlane[], { fromMs, toMs }: Period): Request[] {
+  const all = planes.flatMap(({ requests }) => requests);
+  return all.filter(({ startedMs }) => startedMs >= fromMs && startedMs < toMs);
+}
+
+/** Starts each tenant's control plane and its load. `cleanup` stops them. */
+export async function startPlanes(stores: Stores, cleanup: AsyncDisposableStack) {
+  const planes: ControlPlane[] = [];
+  const failures: unknown[] = [];
+  await forEachAtMost([...stores.tenants.entries()], 2, async ([tenant, options]) => {
+    try {
+      if (failures.length === 0) planes[tenant] = cleanup.use(await ControlPlane.start(options));
+    } catch (error) {
+      failures.push(error);
+    }
+  });
+  if (failures.length > 0) throw failures[0];
+  for (const [tenant, plane] of planes.entries()) plane.startLoad(tenant / planes.length);
+  return planes;
+}
+
+/** Lets the stores warm up, and then measures what the steady load costs them. */
+export async function measure(stores: Stores, planes: readonly ControlPlane[]): Promise<Cost> {
+  await setTimeout(STEADY_SECONDS * 1000);
+  const pids = stores.pids();
+  const cpuBefore = cpuSeconds(pids);
+  let [resident, anonymous] = [0, 0];
+  const period = await timed(async () => {
+    for (let second = 0; second < STEADY_SECONDS; second += 1) {
+      await setTimeout(1000);
+      resident += sum(residentBytes(pids));
+      anonymous += sum(anonymousBytes(pids));
+    }
+  });
+  return {
+    processes: pids.length,
+    residentMiB: resident / STEADY_SECONDS / MIB,
+    anonymousMiB: anonymous / STEADY_SECONDS / MIB,
+    cpuSeconds: cpuSeconds(pids) - cpuBefore,
+    requests: startedIn(planes, period),
+  };
+}
+
+/** Kills the leader of shard 0, which orders the writes of all shards, and starts it again. */
+async function killLeader(store: ShardedStore): Promise<Period> {
+  const leader = await store.shard(0).leader();
+  const kill = await timed(() => leader.kill());
+  await setTimeout(FAULT_MS);
+  await store.shard(0).start(leader);
+  return kill;
+}
+
+/** Tenant 0 floods. Meanwhile tenant 1 moves to shard 2, and then the leader is killed. */
+export async function disturb(
+  store: ShardedStore,
+  [flooder, ...others]: readonly ControlPlane[],
+): Promise<Faults> {
+  const stop = new AbortController();
+  const inject = async () => {
+    const flood = await timed(() => setTimeout(FAULT_MS));
+    const move = await timed(async () => {
+      await store.move(namespaceOf(1), 2);
+      await setTimeout(FAULT_MS);
+    });
+    const kill = await killLeader(store);
+    return { flood, move, kill, endedMs: performance.now() };
+  };
+  const [writes = 0, { flood, move, kill, endedMs }] = await Promise.all([
+    flooder?.flood(stop.signal),
+    inject().finally(() => stop.abort()),
+  ]);
+  await Promise.all(others.map((plane) => plane.stopLoad()));
+  return {
+    floodWritesPerSecond: (1000 * writes) / (endedMs - flood.fromMs),
+    kill,
+    requests: {
+      "One tenant floods": startedIn(others, flood),
+      "Another one moves, too": startedIn(others, move),
+      "The leader is killed, too": startedIn(others, { fromMs: move.toMs, toMs: endedMs }),
+    },
+  };
+}
