@@ -1105,9 +1105,8 @@ spec:
                               - match
                           grants:
                             type: array
-                            description: The permissions that they get.
+                            description: The permissions that they get. Empty for a policy that only sets limits.
                             maxItems: 64
-                            minItems: 1
                             x-kubernetes-list-type: atomic
                             items:
                               type: object

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart e1de5e212ba804e9b53a9c2c55e0e882
+# chart a5280fc6bcfe19d271f62fe81cb2711a
 ---
 apiVersion: v1
 kind: Namespace
@@ -1323,9 +1323,8 @@ spec:
                               - match
                           grants:
                             type: array
-                            description: The permissions that they get.
+                            description: The permissions that they get. Empty for a policy that only sets limits.
                             maxItems: 64
-                            minItems: 1
                             x-kubernetes-list-type: atomic
                             items:
                               type: object

@@ -1926,6 +1926,11 @@ components:
           type: string
           format: date-time
           description: When the token expires
+        namespace:
+          type: string
+          minLength: 1
+          maxLength: 128
+          description: A key prefix that the client sees as the whole store. Grants are relative to it
         grants:
           type: array
           items:
@@ -2012,6 +2017,11 @@ components:
                       items:
                         type: string
                       minItems: 1
+              namespace:
+                type: string
+                minLength: 1
+                maxLength: 128
+                description: A key prefix that the client sees as the whole store. Grants are relative to it
               grants:
                 type: array
                 items:

@@ -46,6 +46,7 @@ const groups: readonly Group[] = [
       "operations/encryption-keys.md",
       "operations/conditions.md",
       "operations/*.md",
+      "hosting.md",
       "security.md",
       "sign-in.md",
     ],

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart e1de5e212ba804e9b53a9c2c55e0e882
+# chart a5280fc6bcfe19d271f62fe81cb2711a
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

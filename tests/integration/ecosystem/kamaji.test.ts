@@ -16,7 +16,7 @@ import { DEADLINE } from "./site.test-kit.ts";
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 const DENIED = /etcdserver: permission denied/;
 /** One name starts with the other, so a range that ends too late would cover both. */
-const [RED, REDDER] = ["tenants_red", "tenants_redder"];
+const [RED, REDDER] = ["tenant-red", "tenant-redder"];
 
 // A DataStore has one CA. It signs the certificates of the store, of Kamaji and of the tenants.
 const files = await CertificateDirectory.make();
@@ -30,9 +30,16 @@ const policy = {
   match: { iss: "client-certificate", sub: "kamaji" },
   grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
 };
+const tenants = {
+  name: "tenants",
+  match: { iss: "client-certificate", sub: "tenant-*" },
+  limits: { requestsPerSecond: 1000, watches: 2000 },
+  grants: [],
+};
+const policies = JSON.stringify({ policies: [policy, tenants] });
 const settings = {
   tls: { ...files.settings["tls"], identityCaFile: caFile },
-  auth: { policiesFile: files.add("policies.json", JSON.stringify({ policies: [policy] })) },
+  auth: { policiesFile: files.add("policies.json", policies) },
 };
 const store = new ShardedStore(2, { nodes: 1, servesEtcd: true, settings, ca: files.ca.cert });
 after(() => store.destroy());

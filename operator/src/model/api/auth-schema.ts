@@ -240,7 +240,10 @@ const policy = Type.Object(
       }),
     ),
     claims: Type.Optional(claims),
-    grants: list(grant, { description: "The permissions that they get.", min: 1, max: 64 }),
+    grants: list(grant, {
+      description: "The permissions that they get. Empty for a policy that only sets limits.",
+      max: 64,
+    }),
     limits: Type.Optional(clientLimits),
   },
   {

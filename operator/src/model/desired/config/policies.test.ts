@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { parse } from "yaml";
 import {
   grantsOfPolicies,
   limitsOfPolicies,
@@ -114,6 +116,17 @@ test("a policy's limits apply to every client that it matches", () => {
     const claims = accountOf(namespace, name) as Record<string, unknown>;
     assert.deepEqual(limitsOfPolicies(policies, claims), limits);
   }
+});
+
+test("the hosting guide's store limits Kamaji's tenants, and grants them nothing", () => {
+  const guide = readFileSync(new URL("../../../../../docs/hosting.md", import.meta.url), "utf8");
+  const { spec } = parse(/^apiVersion: kvcluster\.io[^`]+/m.exec(guide)?.[0] ?? "");
+  const map = childOf(inputsWith(spec), "ConfigMap/store-access");
+  const policies = parsePolicies(String(valueAt(map, "data", "policies.yaml")), "policies.yaml");
+  const tenant = { iss: "client-certificate", sub: "tenant-red" };
+  assert.deepEqual(grantsOfPolicies(policies, tenant), []);
+  assert.deepEqual(limitsOfPolicies(policies, tenant), { requestsPerSecond: 1000, watches: 2000 });
+  assert.equal(grantsOfPolicies(policies, { ...tenant, sub: "kamaji" }).length, 1);
 });
 
 test("a policy that nodes would reject is omitted and reported, and the others still apply", () => {
