@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart a5280fc6bcfe19d271f62fe81cb2711a
+# chart 0012fbaeab5f0e8848f03645ca7d950a
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

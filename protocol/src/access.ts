@@ -2,10 +2,10 @@
  * Authorization: verbs on key prefixes, granted by a token's `kv` claim or by the policies file.
  * Anything that isn't granted is denied.
  */
+import { rangeFields } from "./transaction.ts";
 import Type from "typebox";
 import { count, strict, text } from "./fields.ts";
 import { type DocumentOf, type JsonSchema, jsonObject } from "./schema.ts";
-import { userSchema } from "./users.ts";
 
 /**
  * What a grant allows. `read`: get, list. `write`: put, delete, batch, range delete. `admin`:
@@ -141,7 +141,6 @@ export type PolicyFile = DocumentOf<typeof policyFileSchema>;
 export const policyFileSchema = jsonObject(
   {
     policies: Type.Array(policy, { maxItems: 4096 }),
-    users: Type.Optional(Type.Array(userSchema, { maxItems: 1024 })),
     quotas: Type.Optional(Type.Array(quota, { maxItems: 64 })),
   },
   { title: "PolicyFile", ...strict },
@@ -156,8 +155,13 @@ export const accessResponseSchema = jsonObject(
     expiresAt: Type.String({ format: "date-time", description: "When the token expires" }),
     namespace: Type.Optional(namespaceSchema),
     grants: Type.Array(grant, {
-      description: "The token's own grants and those of matching policies",
+      description: "The token's own grants, and those of matching policies and of roles",
     }),
+    ranges: Type.Optional(
+      Type.Array(jsonObject({ ...rangeFields, verbs: Type.Array(Type.Enum(verbs)) }), {
+        description: "What roles allow on keys and ranges that `grants` can't express",
+      }),
+    ),
     limits: Type.Optional(clientLimitsSchema),
   },
   { title: "AccessResponse" },

@@ -2,17 +2,20 @@
  * The port through which the gate authenticates and authorizes. auth/ implements it. Request
  * handlers never decide access themselves: they state the permissions that a request needs.
  */
+
 import type {
+  AccessResponse,
   AccessRules,
   Claims,
   ClientLimits,
   Grant,
   LoginRequest,
   LoginResponse,
+  Tenant,
   Verb,
 } from "@kvcluster/protocol";
-
 import type { KeySpan } from "../kv/index.ts";
+import type { Directory } from "./users/directory.ts";
 
 /**
  * The keys in [start, end). An `end` of null means the key `start` alone, and an empty `end` means
@@ -36,6 +39,8 @@ export interface Identity {
   readonly limits?: ClientLimits;
   /** The key prefix that the client sees as the whole store. It's never empty. */
   readonly namespace?: string;
+  /** The user that has logged in, or that a certificate names. Absent for other clients. */
+  readonly user?: string;
   /** Identifies the password with which a user logged in. Absent for other clients. */
   readonly credentialId?: string;
 }
@@ -60,6 +65,8 @@ export interface Access {
   /** When the caller's access expires, in milliseconds since 1970. */
   readonly notAfterMs: number;
   readonly grants: readonly Grant[];
+  /** What the caller may do on keys and ranges that no prefix describes. */
+  readonly ranges: NonNullable<AccessResponse["ranges"]>;
 }
 
 /** A client's certificate, issued by one of the CAs in `tls.identityCaFile`. */
@@ -92,7 +99,9 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError TOKEN_INVALID if the user or its password has been removed
    */
   resume(identity: I): I;
-  /** Returns a value that changes whenever the token keys or policies change. */
+  /** Replaces the users and roles. While they're null (unknown), their clients get STARTING. */
+  setUsers(directory: Directory | null): void;
+  /** Returns a value that changes whenever the token keys, policies, users or roles change. */
   version(): unknown;
   /** Whether an identity has `verb` on at least one key; null: any verb. */
   hasVerb(identity: I, verb: Verb | null): boolean;
@@ -100,15 +109,15 @@ export interface Authorizer<I extends Identity = Identity> {
   isCostlyToVerify(authorization: string | undefined): boolean;
   /** Reports whether a user exists, for the audit log. A response must never depend on this. */
   hasUser(name: string): boolean;
-  /** The prefixes on which an identity has `verb`, in any order. They may overlap. */
-  prefixesOf(identity: I, verb: Verb): readonly Uint8Array[];
+  /** The ranges on which an identity has `verb`, in any order. They may overlap. */
+  rangesOf(identity: I, verb: Verb): readonly KeyRange[];
   /**
    * Rejects a caller who has `verb` on no key at all, before the body of the request is read.
    * @throws ApiError FORBIDDEN
    */
   authorizeVerb(identity: I, verb: Verb): void;
   /**
-   * Checks that each range lies wholly inside one prefix that is granted for its verb. An empty
+   * Checks that each range lies wholly inside one range that is granted for its verb. An empty
    * list is allowed to every authenticated caller.
    * @throws ApiError FORBIDDEN, which names the verb and the range, but no key that exists
    */
@@ -120,6 +129,10 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError INVALID_PARAMETER for claims that could belong to several issuers
    */
   rules(filter: RulesFilter): Omit<AccessRules, "quotas">;
+  /** Lists the tenants, sorted by prefix. The list changes only when `version` does. */
+  tenants(): readonly Tenant[];
+  /** Returns the prefix to which a client is confined, or null if there is none. */
+  tenantOf(identity: I): string | null;
   /** Returns a client's own grants. @throws ApiError FORBIDDEN if there are none */
   accessOf(identity: I): Access;
 }

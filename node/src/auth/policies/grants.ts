@@ -3,6 +3,7 @@
  * are of bytes, never of strings, because a key is any bytes and a prefix may end inside a
  * character. What no grant covers is rejected.
  */
+import { isUtf8 } from "node:buffer";
 import { type Grant, prefixEnd, type Verb } from "@kvcluster/protocol";
 
 /** A compiled grant, which allows verbs on the keys in [start, end). */
@@ -32,7 +33,12 @@ export function compileGrant(grant: Grant): KeyGrant {
   return { start, end: prefixEnd(start), verbs: new Set(grant.verbs) };
 }
 
-/** Converts a compiled grant back to the form used in policy files. */
+/** Whether a policy could express a grant. A role can also allow other ranges. */
+export function isPrefixGrant({ start, end }: KeyGrant): boolean {
+  return isUtf8(start) && Buffer.compare(prefixEnd(start), end) === 0;
+}
+
+/** Converts the compiled grant of a prefix back to the form used in policy files. */
 export function toGrant({ start, verbs }: KeyGrant): Grant {
   return {
     // TextDecoder would drop a leading byte order mark, which is a part of the prefix.
@@ -44,6 +50,26 @@ export function toGrant({ start, verbs }: KeyGrant): Grant {
 /** Whether a granted key range ends at or after a requested one. An empty end is unbounded. */
 function endCovers(end: Uint8Array, rangeEnd: Uint8Array): boolean {
   return end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);
+}
+
+/** Joins the ranges that overlap or touch, so that a request may span several, as in etcd. */
+export function joinGrants(grants: readonly KeyGrant[]): readonly KeyGrant[] {
+  const sorted = grants.toSorted((one, other) => Buffer.compare(one.start, other.start));
+  const byRange = new Map<string, KeyGrant>();
+  for (const verb of ["read", "write"] as const) {
+    const joined: { start: Uint8Array; end: Uint8Array }[] = [];
+    for (const { start, end } of sorted.filter(({ verbs }) => verbs.has(verb))) {
+      const last = joined.at(-1);
+      if (last === undefined || (last.end.length > 0 && Buffer.compare(last.end, start) < 0))
+        joined.push({ start, end });
+      else if (!endCovers(last.end, end)) last.end = end;
+    }
+    for (const range of joined) {
+      const name = `${range.start.join()}-${range.end.join()}`;
+      byRange.set(name, { ...range, verbs: new Set([...(byRange.get(name)?.verbs ?? []), verb]) });
+    }
+  }
+  return [...byRange.values()];
 }
 
 /** True when one grant has `verb` on `key`. */
