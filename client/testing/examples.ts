@@ -204,6 +204,9 @@ async () => {
 console.log(await client.admin.security());
 },
 async () => {
+console.log((await client.admin.tenants()).tenants);
+},
+async () => {
 console.log((await client.admin.shards()).ranges);
 },
 async () => {
