@@ -6,7 +6,6 @@ import {
   residentBytes,
 } from "../../../bench/compare/running-system.ts";
 import { MIB } from "../../integration/harness/memory-limit.test-kit.ts";
-import { forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
 import type { ShardedStore } from "../../integration/harness/sharded-store.test-kit.ts";
 import { ControlPlane, type Request } from "./control-plane.test-kit.ts";
 import { namespaceOf, type Stores } from "./stores.test-kit.ts";
@@ -57,15 +56,7 @@ function startedIn(planes: readonly ControlPlane[], { fromMs, toMs }: Period): R
 /** Starts each tenant's control plane and its load. `cleanup` stops them. */
 export async function startPlanes(stores: Stores, cleanup: AsyncDisposableStack) {
   const planes: ControlPlane[] = [];
-  const failures: unknown[] = [];
-  await forEachAtMost([...stores.tenants.entries()], 2, async ([tenant, options]) => {
-    try {
-      if (failures.length === 0) planes[tenant] = cleanup.use(await ControlPlane.start(options));
-    } catch (error) {
-      failures.push(error);
-    }
-  });
-  if (failures.length > 0) throw failures[0];
+  for (const options of stores.tenants) planes.push(cleanup.use(await ControlPlane.start(options)));
   for (const [tenant, plane] of planes.entries()) plane.startLoad(tenant / planes.length);
   return planes;
 }
