@@ -1,4 +1,5 @@
 /** The phases of a run: starting the control planes, measuring their stores, and the faults. */
+import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import {
   anonymousBytes,
@@ -6,6 +7,7 @@ import {
   residentBytes,
 } from "../../../bench/compare/running-system.ts";
 import { MIB } from "../../integration/harness/memory-limit.test-kit.ts";
+import { WAIT_MS } from "../../integration/harness/polling.test-kit.ts";
 import type { ShardedStore } from "../../integration/harness/sharded-store.test-kit.ts";
 import { ControlPlane, type Request } from "./control-plane.test-kit.ts";
 import { namespaceOf, type Stores } from "./stores.test-kit.ts";
@@ -83,6 +85,14 @@ export async function measure(stores: Stores, planes: readonly ControlPlane[]): 
   };
 }
 
+/** Moves tenant 1 to shard 2. Unlike `store.move`, it waits for nodes that the flood slows down. */
+async function moveTenant(store: ShardedStore): Promise<void> {
+  const move = { prefix: namespaceOf(1), shard: 2 };
+  await store.client().admin.moveRange(move, { timeoutMs: WAIT_MS });
+  const { lastMove } = await store.settled({ withinMs: 3 * WAIT_MS, everyMs: 500 });
+  assert.deepEqual([lastMove?.to, lastMove?.cancelReason ?? ""], [move.shard, ""]);
+}
+
 /** Kills the leader of shard 0, which orders the writes of all shards, and starts it again. */
 async function killLeader(store: ShardedStore): Promise<Period> {
   const leader = await store.shard(0).leader();
@@ -101,7 +111,7 @@ export async function disturb(
   const inject = async () => {
     const flood = await timed(() => setTimeout(FAULT_MS));
     const move = await timed(async () => {
-      await store.move(namespaceOf(1), 2);
+      await moveTenant(store);
       await setTimeout(FAULT_MS);
     });
     const kill = await killLeader(store);
@@ -111,6 +121,7 @@ export async function disturb(
     flooder?.flood(stop.signal),
     inject().finally(() => stop.abort()),
   ]);
+  assert.ok(writes > 0, "the flood has written nothing");
   await Promise.all(others.map((plane) => plane.stopLoad()));
   return {
     floodWritesPerSecond: (1000 * writes) / (endedMs - flood.fromMs),
