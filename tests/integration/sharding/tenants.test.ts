@@ -51,7 +51,10 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
 
     assert.match(await run("tenants move red"), /^red is on shard 1/);
     assert.match(await run("shards"), /shard 1 is dedicated to "\/red\/"/);
-    const usage = new RegExp(`^red +/red/ +${RED_KEYS + 1} +\\S+ KiB +1\\d +0 +0\nred/inner +\\S+ +1 `, "m");
+    const usage = new RegExp(
+      `^red +/red/ +${RED_KEYS + 1} +\\S+ KiB +1\\d +0 +0\nred/inner +\\S+ +1 `,
+      "m",
+    );
     await eventually("the keys are counted once", async () => usage.test(await run("tenants")));
 
     const exported = await run("tenants export red");

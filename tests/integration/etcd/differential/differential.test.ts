@@ -243,6 +243,8 @@ class Comparison {
     const response = await calls[1].catch(() => null);
     const before = this.#requests.revision;
     const revision = response === null ? before : (response.header?.revision ?? assert.fail());
+    // A request that failed only here has no event, so report it without waiting for one.
+    if (typeof ours === "string") assertSame(ours, etcds, { method, request, revision: before });
     await revisions.reach(revision);
     const isWrite = revision > before && ["Put", "DeleteRange", "Txn"].includes(method);
     assertSame(revisions.toEtcd(ours, isWrite), etcds, { method, request, revision: before });
@@ -331,7 +333,9 @@ test(
       const tokenIn = (namespace: string): string =>
         mintToken({ secret, subject: "app", ttlSeconds: 7200, grants, namespace });
       // The neighbor's keys directly follow the namespace.
-      using neighbor = new GrpcClient(`http://${nodes[0]?.etcdAddress}`, { token: tokenIn("tenant0") });
+      using neighbor = new GrpcClient(`http://${nodes[0]?.etcdAddress}`, {
+        token: tokenIn("tenant0"),
+      });
       const done = new AbortController();
       const noise = makeNoise(neighbor, done.signal);
       const store = { nodes, token: tokenIn(NAMESPACE), hasGaps: true, isInNamespace: true };
