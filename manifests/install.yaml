@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 665e9227d343898e63f4560f7a0bf6f9
+# chart d0d834a878cb626b2aa4beeee4aec55b
 ---
 apiVersion: v1
 kind: Namespace
@@ -1339,9 +1339,8 @@ spec:
                                 message: must be ASCII, without spaces
                           grants:
                             type: array
-                            description: The permissions that they get.
+                            description: The permissions that they get. Empty for a policy that only sets limits.
                             maxItems: 64
-                            minItems: 1
                             x-kubernetes-list-type: atomic
                             items:
                               type: object

@@ -56,7 +56,10 @@ kind: Service
 metadata: { name: db }
 spec: { selector: { app: db }, ports: [{ port: 80 }] }
 ---
-${deploymentOf("db", CLAIMS.map((name) => `persistentVolumeClaim: { claimName: ${name} }`))}
+${deploymentOf(
+  "db",
+  CLAIMS.map((name) => `persistentVolumeClaim: { claimName: ${name} }`),
+)}
 `;
 
 function claimOf(name: string): string {
@@ -148,7 +151,7 @@ test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
   await reachLab();
   const kube = await Kube.connect();
   t.after(() => kube.close());
-  const endpoints = store.nodes.map(({ clientAddress }) => `https://${clientAddress}`).join();
+  const endpoints = store.nodes.map(({ clientAddress }) => clientAddress).join();
   const undo = async (words: string): Promise<string> => {
     const flags = ["--yes", "--endpoints", endpoints, "--ca-file", caFile];
     const output = await startKv(t, store, ["undo", ...words.split(" "), ...flags]).exits(0);
