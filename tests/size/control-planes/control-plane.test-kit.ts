@@ -39,6 +39,7 @@ export class ControlPlane implements AsyncDisposable {
   /** The resource versions of acknowledged creates and updates. */
   readonly #written: string[] = [];
   readonly #tasks: Promise<void>[] = [];
+  readonly #renewals = new Map<string, Promise<boolean>>();
   #isLoaded = false;
 
   private constructor(server: ApiServer) {
@@ -87,10 +88,7 @@ export class ControlPlane implements AsyncDisposable {
       this.#tasks.push(this.#repeat(periodMs, phase, task));
     };
     const renewEach = (names: readonly string[], periodMs: number): void =>
-      every(periodMs / names.length, (round) => {
-        const spec = { renewTime: new Date().toISOString().replace("Z", "000Z") };
-        return this.#send("PATCH", `${LEASES}/${names[round % names.length]}`, { spec });
-      });
+      every(periodMs / names.length, (round) => this.#renew(`${names[round % names.length]}`));
     renewEach(NODES, 10_000);
     renewEach(CONTROLLERS, 2_000);
     every(2_000, (round) => this.#runPod(`job-${round}`));
@@ -145,6 +143,17 @@ export class ControlPlane implements AsyncDisposable {
       started.push(task(round));
     }
     await Promise.all(started);
+  }
+
+  /** Renews a Lease after its previous renewal, as its holder does. Overlapping ones conflict. */
+  #renew(name: string): Promise<boolean> {
+    const previous = this.#renewals.get(name) ?? Promise.resolve(true);
+    const renewal = previous.then(() => {
+      const spec = { renewTime: new Date().toISOString().replace("Z", "000Z") };
+      return this.#send("PATCH", `${LEASES}/${name}`, { spec });
+    });
+    this.#renewals.set(name, renewal);
+    return renewal;
   }
 
   async #runPod(name: string): Promise<void> {
