@@ -56,7 +56,10 @@ function startedIn(planes: readonly ControlPlane[], { fromMs, toMs }: Period): R
 }
 
 /** Starts each tenant's control plane and its load. `cleanup` stops them. */
-export async function startPlanes(stores: Stores, cleanup: AsyncDisposableStack) {
+export async function startPlanes(
+  stores: Stores,
+  cleanup: AsyncDisposableStack,
+): Promise<readonly ControlPlane[]> {
   const planes: ControlPlane[] = [];
   for (const options of stores.tenants) planes.push(cleanup.use(await ControlPlane.start(options)));
   for (const [tenant, plane] of planes.entries()) plane.startLoad(tenant / planes.length);
