@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart d0d834a878cb626b2aa4beeee4aec55b
+# chart 102fe668cc10a6d0d249e001526ccf21
 ---
 apiVersion: v1
 kind: Namespace
@@ -1223,8 +1223,8 @@ spec:
                             minLength: 1
                             maxLength: 128
                             x-kubernetes-validations:
-                              - rule: self.matches('^[!-~]+$')
-                                message: must be ASCII, without spaces
+                              - rule: self.matches('^[!-~]*/$')
+                                message: must be ASCII without spaces, and end with a slash
                         required:
                           - name
                     policies:
@@ -1335,8 +1335,8 @@ spec:
                             minLength: 1
                             maxLength: 128
                             x-kubernetes-validations:
-                              - rule: self.matches('^[!-~]+$')
-                                message: must be ASCII, without spaces
+                              - rule: self.matches('^[!-~]*/$')
+                                message: must be ASCII without spaces, and end with a slash
                           grants:
                             type: array
                             description: The permissions that they get. Empty for a policy that only sets limits.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart d0d834a878cb626b2aa4beeee4aec55b
+# chart 102fe668cc10a6d0d249e001526ccf21
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

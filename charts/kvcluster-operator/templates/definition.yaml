@@ -931,8 +931,8 @@ spec:
                             minLength: 1
                             maxLength: 128
                             x-kubernetes-validations:
-                              - rule: self.matches('^[!-~]+$')
-                                message: must be ASCII, without spaces
+                              - rule: self.matches('^[!-~]*/$')
+                                message: must be ASCII without spaces, and end with a slash
                         required:
                           - name
                     policies:
@@ -1043,8 +1043,8 @@ spec:
                             minLength: 1
                             maxLength: 128
                             x-kubernetes-validations:
-                              - rule: self.matches('^[!-~]+$')
-                                message: must be ASCII, without spaces
+                              - rule: self.matches('^[!-~]*/$')
+                                message: must be ASCII without spaces, and end with a slash
                           grants:
                             type: array
                             description: The permissions that they get. Empty for a policy that only sets limits.
