@@ -60,7 +60,7 @@ const lists = [
   [{ start: slot("bytes", "a"), end: slot("bytes", "b"), maxStalenessMs: slot("duration", 5) }],
 ];
 const onlyOptions = [[options], [call]];
-const leaseCalls = [
+const namedCalls = [
   [slot("name", "7"), options],
   ["7", call],
 ];
@@ -173,6 +173,18 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
     [options],
     [{ verb: slot("type", "write"), key, as: slot("body", { sub: "anna" }), ...call }],
   ],
+  "admin.users": onlyOptions,
+  "admin.user": namedCalls,
+  "admin.putUser": [
+    [slot("name", "shop"), slot("body", {}), options],
+    ["shop", {}, { create: flag, ...call }],
+  ],
+  "admin.deleteUser": namedCalls,
+  "admin.roles": onlyOptions,
+  "admin.role": namedCalls,
+  "admin.putRole": [[slot("name", "shop"), slot("body", {}), options]],
+  "admin.deleteRole": namedCalls,
+  "admin.tenants": onlyOptions,
   "admin.shards": onlyOptions,
   "admin.cancelMove": onlyOptions,
   "admin.backupStatus": onlyOptions,
@@ -189,9 +201,9 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
     [{ ttlMs: slot("duration", 5000), ...call }],
     [slot("options", { ttlMs: 5000 })],
   ],
-  "leases.renew": leaseCalls,
-  "leases.get": leaseCalls,
-  "leases.revoke": leaseCalls,
+  "leases.renew": namedCalls,
+  "leases.get": namedCalls,
+  "leases.revoke": namedCalls,
   "leases.list": onlyOptions,
 };
 

@@ -80,7 +80,7 @@ function memberPath(member: MemberRef): string {
 }
 
 function nameRule(name: unknown): string | null {
-  const isName = typeof name === "string" && AUTH_NAME_PATTERN.test(name);
+  const isName = typeof name === "string" && name.isWellFormed() && AUTH_NAME_PATTERN.test(name);
   return isName ? null : "1 to 256 characters, without control characters";
 }
 

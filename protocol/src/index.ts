@@ -10,12 +10,10 @@ export {
   type ClientLimits,
   claimsSchema,
   clientLimitNames,
-  findNamespaceProblem,
   type Grant,
   type KeyInForce,
   type KvClaim,
   kvClaimSchema,
-  NAMESPACE_BYTES_MAX,
   NAMESPACE_CLAIM,
   namespaceSchema,
   POLICY_FILE_BYTES_MAX,
@@ -167,6 +165,7 @@ export {
   metricNames,
   spanLengthsMs,
 } from "./metric-history.ts";
+export { findNamespaceProblem, NAMESPACE_BYTES_MAX } from "./namespace.ts";
 export { PROBLEM_MEDIA_TYPE, type Problem, problemSchema } from "./problem.ts";
 export { closeAfterUpload, closeOnInput } from "./rejected-upload.ts";
 export { type DocumentOf, type JsonKey, type JsonSchema, jsonObject } from "./schema.ts";

@@ -202,7 +202,7 @@ test("a standby rebuilds its data from the archive if it's past the restore targ
   primary.write([put("a", "1")]);
   for (const target of [
     { type: "revision", revision },
-    { type: "time", timeMs: 30 },
+    { type: "time", timeMs: 40 },
   ] as const) {
     await standby.follow(primary);
     assert.equal((await standby.follow(primary, target)).built.machine.summary.revision, revision);
