@@ -34,7 +34,8 @@ function durationOf(nanoseconds: bigint): string {
   if (nanoseconds < 0n) return `-${durationOf(-nanoseconds)}`;
   const decimal = (value: bigint, digits: number): string => {
     const text = String(value).padStart(digits + 1, "0");
-    return `${text.slice(0, -digits)}.${text.slice(-digits)}`.replace(/\.?0*$/, "");
+    const fraction = text.slice(-digits).replace(/0{0,9}$/, "");
+    return text.slice(0, -digits) + (fraction === "" ? "" : `.${fraction}`);
   };
   if (nanoseconds === 0n) return "0s";
   if (nanoseconds < 1_000n) return `${nanoseconds}ns`;

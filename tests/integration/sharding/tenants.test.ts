@@ -55,7 +55,10 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
       `^red +/red/ +${RED_KEYS + 1} +\\S+ KiB +1\\d +0 +0\nred/inner +\\S+ +1 `,
       "m",
     );
-    await eventually("the keys are counted once", async () => usage.test(await run("tenants")));
+    await eventually("the keys are counted once", async () => {
+      assert.match(await run("tenants"), usage);
+      return true;
+    });
 
     const exported = await run("tenants export red");
     assert.match(exported, /^\{"type":"put","key":"k0","value":"v"\}\n/);

@@ -10,6 +10,7 @@ import {
   clientLimitNames,
   LIMITED_CLIENTS_MAX,
   type LimitedClient,
+  MEASURED_TENANTS_MAX,
 } from "@kvcluster/protocol";
 import { ApiError, type ApiErrorExtras, toApiError } from "../api-error.ts";
 import type { Authorizer, Identity } from "../authorization.ts";
@@ -106,7 +107,7 @@ export class Clients {
   readonly #lines = new LineLimit(LINES_MAX);
   readonly #rejected = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
   /** The totals of each tenant, by prefix. They outlive the eviction of its clients. */
-  #tenants = new Map<string | null | undefined, TenantActivity>();
+  #tenants = new Map<string, TenantActivity>();
   #last: { readonly identity: Identity; readonly name: string } | null = null;
   #forgetAt = CLIENTS_MAX;
   #requests = 0;
@@ -283,7 +284,12 @@ export class Clients {
   }
 
   #countTenant({ latest }: ClientUsage, field: keyof TenantActivity, amount: number): void {
-    const tenant = this.#tenants.get(latest?.tenant);
+    const prefix = latest?.tenant ?? null;
+    if (prefix === null) return;
+    // A new tenant's first requests arrive before `followTenants` names it.
+    if (!this.#tenants.has(prefix) && this.#tenants.size < MEASURED_TENANTS_MAX)
+      this.#tenants.set(prefix, { requests: 0, watches: 0, rejections: 0 });
+    const tenant = this.#tenants.get(prefix);
     if (tenant !== undefined) tenant[field] += amount;
   }
 
