@@ -1,6 +1,7 @@
 /** `kv tenants`: shows what each tenant uses, and moves, exports or deletes one. */
 import type { KVStoreClient, ShardsResponse } from "@kvcluster/client";
 import { formatBytes, sumTenants } from "@kvcluster/client/health";
+import { countOf } from "../backup/display.ts";
 import { toItem } from "../commands/data.ts";
 import { atEachShard } from "../commands/shard-choice.ts";
 import { awaitMove } from "../commands/shards.ts";
@@ -162,6 +163,6 @@ export async function remove(
     await releaseShard(client, prefix);
   });
   await progress.end();
-  const counts = `${deleted.users} users, ${deleted.keys} keys and ${deleted.leases} leases`;
-  await session.print(deleted, `deleted ${counts}`);
+  const counts = `${countOf(deleted.users, "user")}, ${countOf(deleted.keys, "key")}`;
+  await session.print(deleted, `deleted ${counts} and ${countOf(deleted.leases, "lease")}`);
 }

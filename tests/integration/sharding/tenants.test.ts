@@ -68,7 +68,7 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
 
     assert.match((await kv(["tenants", "delete", "red"], { env })).err, /confirm with --yes/);
     const deleted = await run("tenants delete red --yes");
-    assert.equal(deleted, `deleted 1 users, ${RED_KEYS + 1} keys and 2 leases\n`);
+    assert.equal(deleted, `deleted 1 user, ${RED_KEYS + 1} keys and 2 leases\n`);
     assert.deepEqual(await keysOf(admin, "/red"), ["/red/inner/k", "/red0"]);
     assert.equal((await Array.fromAsync(admin.leases.list())).length, 1);
     await inner.leases.renew(innerLease.id);
