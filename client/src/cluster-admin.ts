@@ -308,7 +308,8 @@ export class ClusterAdmin {
    * Creates or replaces a user. Repeating the call changes nothing.
    *
    * @param options.create Fails with USER_EXISTS instead of replacing a user.
-   * @throws ROLE_NOT_FOUND or TOO_MANY_USERS.
+   * @throws ROLE_NOT_FOUND or TOO_MANY_USERS; with `ifUnchanged`, USER_NOT_FOUND or
+   * CONDITION_FAILED.
    * @example
    * await client.admin.putUser("shop", { roles: ["shop"] });
    */

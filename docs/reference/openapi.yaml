@@ -2362,6 +2362,35 @@ components:
           type: string
           maxLength: 256
           description: The tool that manages it. For information only
+        ifUnchanged:
+          type: object
+          required:
+            - name
+            - passwordIds
+            - roles
+          properties:
+            name:
+              type: string
+            passwordIds:
+              type: array
+              items:
+                type: string
+              description: The first 32 hexadecimal digits of each hash's SHA-256, the newer one first
+            roles:
+              type: array
+              items:
+                type: string
+              description: The names of the user's roles
+            namespace:
+              type: string
+              minLength: 1
+              maxLength: 128
+              description: A key prefix that the client sees as the whole store. Grants are relative to it
+            managedBy:
+              type: string
+              maxLength: 256
+              description: The tool that manages it. For information only
+          title: UserInfo
       title: UserRequest
       additionalProperties: false
     RoleList:

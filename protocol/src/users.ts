@@ -51,7 +51,23 @@ const userFields = {
   managedBy,
 };
 
-/** Body of `PUT /v1/users/{name}`. It replaces the user. */
+/** A user. Its password hashes can't be read. */
+export type UserInfo = DocumentOf<typeof userInfoSchema>;
+export const userInfoSchema = jsonObject(
+  {
+    name: Type.String(),
+    passwordIds: Type.Array(Type.String(), {
+      description: "The first 32 hexadecimal digits of each hash's SHA-256, the newer one first",
+    }),
+    ...userFields,
+  },
+  { title: "UserInfo" },
+);
+
+/**
+ * Body of `PUT /v1/users/{name}`. It replaces the user. With `ifUnchanged`, the user as it was last
+ * read, it fails if that has been changed or deleted since.
+ */
 export type UserRequest = DocumentOf<typeof userRequestSchema>;
 export const userRequestSchema = jsonObject(
   {
@@ -69,21 +85,9 @@ export const userRequestSchema = jsonObject(
       ),
     ),
     ...userFields,
+    ifUnchanged: Type.Optional(userInfoSchema),
   },
   { title: "UserRequest", ...strict },
-);
-
-/** A user. Its password hashes can't be read. */
-export type UserInfo = DocumentOf<typeof userInfoSchema>;
-export const userInfoSchema = jsonObject(
-  {
-    name: Type.String(),
-    passwordIds: Type.Array(Type.String(), {
-      description: "The first 32 hexadecimal digits of each hash's SHA-256, the newer one first",
-    }),
-    ...userFields,
-  },
-  { title: "UserInfo" },
 );
 
 /** Response to `GET /v1/users`, sorted by name. */

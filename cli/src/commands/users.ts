@@ -116,7 +116,7 @@ function update(
     const user = await admin.user(name);
     const { name: _name, passwordIds: _ids, ...kept } = user;
     const changed = change(user);
-    const updated = await admin.putUser(name, { ...kept, ...changed });
+    const updated = await admin.putUser(name, { ...kept, ...changed, ifUnchanged: user });
     if (changed.passwords !== undefined) await warnIfManaged(session, user);
     return updated;
   });

@@ -13,11 +13,13 @@ export async function changeUser({ admin }: KVStoreClient, change: UserChange): 
     // The user is read again, because its owner or its roles may have changed since the plan.
     const live = await admin.user(name);
     if (live.managedBy !== managedBy) return;
+    const kept = { roles: live.roles, managedBy, ifUnchanged: live };
     if (change.type === "delete") await admin.deleteUser(name);
-    else await admin.putUser(name, { ...change.user, roles: live.roles, managedBy });
+    else await admin.putUser(name, { ...change.user, ...kept });
   } catch (error) {
     // The plan is outdated, and the next reconcile makes a new one.
     const code = error instanceof KVClientError ? error.code : null;
-    if (code !== "USER_EXISTS" && code !== "USER_NOT_FOUND") throw error;
+    if (code !== "USER_EXISTS" && code !== "USER_NOT_FOUND" && code !== "CONDITION_FAILED")
+      throw error;
   }
 }

@@ -136,6 +136,18 @@ test("a user's roles are relative to its namespace, where even root can't admini
   assert.equal((await send("GET", "users")).statusCode, 403);
 });
 
+test("an edit of a user neither undoes a concurrent change nor recreates a deleted user", async () => {
+  await using api = await makeApi();
+  const ifUnchanged = (await put(api, "users/a", { roles: ["root"] })).json();
+  const rotation = { roles: ["root"], passwords: [first.hash], ifUnchanged };
+  assert.equal((await put(api, "users/a", rotation)).statusCode, 200);
+  assert.equal((await put(api, "users/a", rotation)).statusCode, 200, "a retry succeeds");
+  await put(api, "users/a", { roles: [] });
+  assert.equal(problemOf(await put(api, "users/a", rotation)).code, "CONDITION_FAILED");
+  await api.send({ method: "DELETE", url: "/v1/users/a" });
+  assert.equal(problemOf(await put(api, "users/a", rotation)).code, "USER_NOT_FOUND");
+});
+
 test("a namespace that would contain others with similar names is rejected", async () => {
   await using api = await makeApi();
   const payload = { roles: [], namespace: "red" };

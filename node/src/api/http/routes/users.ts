@@ -1,5 +1,6 @@
 /** Routes for users and roles. A PUT replaces the whole user or role, so it can be repeated. */
 import { hash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import {
   findNamespaceProblem,
   PASSWORD_ID_CHARS,
@@ -82,19 +83,30 @@ function hashesOf({ passwords }: UserRequest, current: readonly string[]): reado
   return [...new Set(hashes ?? current)];
 }
 
+/**
+ * Checks that a user is as its editor has read it, or as an earlier attempt of the edit has left it.
+ * @throws ApiError CONDITION_FAILED
+ */
+function checkUnchanged(current: StoredUser, accepted: readonly UserInfo[]): void {
+  const user = describeUser(current);
+  if (accepted.some((one) => isDeepStrictEqual({ ...one }, user))) return;
+  throw new ApiError("CONDITION_FAILED", "the user has changed since it was read; try again");
+}
+
 async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): Promise<Response> {
   const { caller, service, body, query } = call;
-  const [name, { passwords, ...fields }] = [nameOf(call), body];
+  const [name, { passwords, ifUnchanged, ...fields }] = [nameOf(call), body];
   const problem = fields.namespace ? findNamespaceProblem(fields.namespace) : null;
   if (problem !== null) throw new ApiError("INVALID_BODY", problem);
   const directory = await service.users.change(caller, {
     action: "putUser",
     about: { user: name, ...fields, passwords: passwords?.length },
     edit: (before) => {
-      const current = findUser(before, name);
+      const current = ifUnchanged ? getUser(before, name) : findUser(before, name);
       const passwordHashes = hashesOf(body, current?.passwordHashes ?? []);
       const ignoresPasswords = current?.ignoresPasswords === true && passwordHashes.length === 0;
       const user = { name, ...fields, passwordHashes, ignoresPasswords };
+      if (ifUnchanged && current) checkUnchanged(current, [ifUnchanged, describeUser(user)]);
       return query.create === true ? withNewUser(before, user) : withUser(before, user);
     },
   });
