@@ -402,3 +402,27 @@ test("overlapping watches get all of their events from a backlog of very large r
   const expected = ends.map((end) => sizes.reduce((sum, size) => sum + Math.min(size, end), 0));
   assert.deepEqual(await Promise.all([...live, ...late].map(count)), [...expected, ...expected]);
 });
+
+test("a namespace's watch of the whole history doesn't delay another one's catching up", async (t) => {
+  await using store = await open();
+  const { api, service } = store;
+  const fill = async (steps: number): Promise<number> => {
+    const keys = Array.from({ length: 64 * steps }, (_, at) => `${at}`.padEnd(1000, "k"));
+    return Math.max(...(await Promise.all(keys.map((key) => store.put(key, "")))));
+  };
+  const from = await fill(24);
+  await fill(2);
+  const revision = await store.put("blue/a", "1");
+  const watchIn = async (namespace: string, from: number) => {
+    const token = api.bearer([{ prefix: "", verbs: ["read"] }], "test", namespace);
+    const caller = { identity: service.gate.authenticate(token), deadlineMs: 60_000 };
+    const watch = await service.watches.open(caller, { range: everything, from, only: null });
+    return { watch, page: watch.next(caller) };
+  };
+  const reads = t.mock.method(api.node.memory.reader, "events");
+  const [red, blue] = await Promise.all([watchIn("red/", 1), watchIn("blue/", from)]);
+  assert.deepEqual(await showAll(await blue.page), [`${revision} blue/a 1 created`]);
+  assert.ok(reads.mock.callCount() < 16, `${reads.mock.callCount()} reads came first`);
+  for (const { watch } of [red, blue]) watch.close();
+  await red.page;
+});

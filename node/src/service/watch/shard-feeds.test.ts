@@ -25,7 +25,7 @@ test("a watch switches to a new shard that reuses a removed shard's number, even
   };
   const feeds = new ShardFeeds({ shards: { topology }, cacheBytes: 1024 } as never);
   const range = new WatchedRange({ start: new Uint8Array(0), end: new Uint8Array(0) }, null);
-  const watch = { range, progress: 1, dispatcher: null, become: () => undefined };
+  const watch = { range, identity: {}, progress: 1, dispatcher: null, become: () => undefined };
   feeds.place(watch as unknown as Watch);
   topology.shards = topology.shards.with(1, successor);
   for (const listener of topology.listeners) listener([ALL_KEYS]);
