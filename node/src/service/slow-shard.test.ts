@@ -158,3 +158,22 @@ test("under a nearly full quota, a write waits only for the usage of its own sha
   resumed.resolve();
   await store.run(own);
 });
+
+test("a node that is cut off from a shard ends only the streams that watch it", async (t) => {
+  const setup = await open(t);
+  const { store, service, caller } = setup;
+  const near = await openStream(t, setup)("1/k", null);
+  const { topology } = store.at(0).shards;
+  const request = { range: spanOf("2/k"), from: null, only: null };
+  const far = await store.run(service.watches.open(caller, request));
+  t.after(() => far.close());
+  const failed = assert.rejects(far.next(caller), /cut off from shard 2/);
+  t.mock.method(topology, "findCutOff", (set: number) =>
+    topology.membersOf(set).find(({ number }) => number === 2),
+  );
+  await store.run(store.write(put("2/other", "v")));
+  await store.run(failed);
+  const { revision } = await store.run(store.write(put("1/k", "v")));
+  await store.run(store.until(() => near.watch.isClosed || near.received.includes(revision)));
+  assert.deepEqual(near.received, [revision]);
+});

@@ -27,7 +27,8 @@ interface FeedOptions {
   readonly sealer: Sealer;
   /** The size in bytes of the cache of recent events, for each set of watched shards. */
   readonly cacheBytes: number;
-  readonly fail: (error: unknown) => void;
+  /** Fails the watches of one feed's dispatcher, or all watches if it's omitted. */
+  readonly fail: (error: unknown, dispatcher?: Dispatcher) => void;
 }
 
 export class ShardFeeds {
@@ -104,12 +105,13 @@ export class ShardFeeds {
   }
 
   #feedOf(wanted: ShardSet): { readonly dispatcher: Dispatcher } {
-    const { shards, tasks, sealer, cacheBytes, fail } = this.#options;
+    const { shards, tasks, sealer, cacheBytes } = this.#options;
     const isSingle = (wanted & (wanted - 1)) === 0;
     const fits = isSingle || this.#open.has(wanted) || this.#open.size < FEEDS_MAX;
     const set = fits ? wanted : (1 << shards.topology.shards.length) - 1;
     const known = this.#open.get(set);
     if (known !== undefined) return known;
+    const fail = (error: unknown): void => this.#options.fail(error, dispatcher);
     const feed = new Feed(shards.topology, set, (revision) => {
       dispatcher.onApplied(revision);
       const lost = shards.topology.findCutOff(set);
