@@ -244,10 +244,11 @@ export interface JoinRequest {
 /** Callbacks that get the latest revision after each applied batch. They must not throw. */
 export type AppliedListeners = Set<ReplicaObserver["onApplied"]>;
 
-/** The `iss` and `sub` claims of a client's token. */
+/** The `iss` and `sub` claims of a client's token, and its namespace if it has one. */
 export interface ClientIdentity {
   readonly issuer: string;
   readonly subject: string;
+  readonly namespace?: string;
 }
 
 /** The interface to the local node, which works in every phase of the node's life. */

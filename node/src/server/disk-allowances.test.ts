@@ -64,3 +64,11 @@ test("clients beyond the tracking limit share one disk allowance", () => {
   assert.deepEqual(take(allowances, "later", put), [false]);
   assert.deepEqual(take(allowances, "0", put), [true]);
 });
+
+test("a namespace can't use up the allowance of another one with the same subject", () => {
+  const allowances = new DiskAllowances({ monotonicMs: () => 0 });
+  const takes = (namespace: string): boolean =>
+    allowances.rejection({ ...someone("a"), namespace }, put, ALLOWANCE_BYTES) === null;
+  assert.deepEqual(["red/", "red/", "red/", "blue/"].map(takes), [true, true, false, true]);
+  assert.deepEqual(take(allowances, "a", put), [true]);
+});

@@ -74,7 +74,7 @@ export class DiskAllowances {
       this.#storedBytes.clear();
       this.#periodEndsMs = nowMs + PERIOD_MS;
     }
-    const name = JSON.stringify([writer.issuer, writer.subject]);
+    const name = JSON.stringify([writer.issuer, writer.subject, writer.namespace]);
     const isCounted = this.#storedBytes.has(name) || this.#storedBytes.size < WRITERS_MAX;
     const account = isCounted ? name : "";
     const stored = this.#storedBytes.get(account) ?? 0;

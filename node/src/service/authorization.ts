@@ -35,7 +35,7 @@ export interface Identity {
   readonly subject: string;
   /** The token's `iss` claim. Empty if it has none. */
   readonly issuer: string;
-  /** The limits that all clients with this subject and issuer share. Default: no limits. */
+  /** The limits that clients with this subject, issuer and namespace share. Default: none. */
   readonly limits?: ClientLimits;
   /** The key prefix that the client sees as the whole store. It's never empty. */
   readonly namespace?: string;

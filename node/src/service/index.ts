@@ -62,6 +62,7 @@ export type { LazyResult, OperationResult } from "./kv/transaction-results.ts";
 export type { TransactionResult } from "./kv/transactions.ts";
 export { batchTooLarge } from "./kv/writes.ts";
 export { type Holder, ifCreatedAt, type Waiter } from "./lease/locks.ts";
+export { clientKey } from "./limits/clients.ts";
 export { type ApiLog, LineLimit, limitErrorLines } from "./limits/logging-rate.ts";
 export { MemoryBudget, type MemoryClient, type MemoryUsage } from "./limits/memory-budget.ts";
 export { Scheduler, TaskQueue } from "./limits/scheduler.ts";

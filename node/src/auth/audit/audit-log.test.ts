@@ -259,3 +259,30 @@ test("an audit backlog larger than one batch is written without pauses between b
   assert.equal(entriesOf(disk.text).length, 8);
   await log.close();
 });
+
+test("namespaces with the same subject have their own names and shares of the queue", async () => {
+  using audit = makeAudit();
+  const log = await audit.open({});
+  const inNamespace = (namespace: string) => ({
+    ...actor,
+    identity: { issuer: "here", subject: "anna", namespace },
+  });
+  const [red, blue] = [inNamespace("red/"), inNamespace("blue/")];
+  const reserves = async (client: typeof red): Promise<boolean> => {
+    const reservation = log.reserve(client, QUEUE_BYTES_MAX / 64, 0);
+    if (!(reservation instanceof Promise)) return true;
+    await reservation.catch(() => undefined);
+    return false;
+  };
+  while (await reserves(red));
+  const hasRoom = await reserves(blue);
+  log.record(blue, putOf("blue/a"));
+  log.reject(blue, { ...putOf("blue/b"), outcome: "FORBIDDEN" });
+  await log.close();
+  assert.ok(hasRoom);
+  const entries = entriesOf(audit.text()).filter((one) => one["action"] === "put");
+  assert.deepEqual(
+    entries.map((one) => one["namespace"]),
+    ["blue/", "blue/"],
+  );
+});

@@ -116,8 +116,8 @@ export class AuditLog implements Audit {
     chars: number,
     waitMs: number,
   ): AuditReservation | Promise<AuditReservation> {
-    const { issuer = "", subject = "" } = actor.identity ?? {};
-    const bytes = LINE_BYTES + issuer.length + subject.length + chars;
+    const { issuer = "", subject = "", namespace = "" } = actor.identity ?? {};
+    const bytes = LINE_BYTES + issuer.length + subject.length + namespace.length + chars;
     return this.#tryReserve(actor, bytes) ?? this.#reserveLater(actor, bytes, waitMs);
   }
 

@@ -46,6 +46,7 @@ export function completeLines(time: string, actor: Actor, entry: AuditEntry): re
       time,
       issuer: identity?.issuer,
       subject: identity?.subject,
+      namespace: identity?.namespace,
       address,
       action,
       ...fields,
@@ -80,7 +81,7 @@ function cutName(name: string): string {
   return name.length <= NAME_CHARS_MAX ? name : `${cut(name)}${hash("sha256", name).slice(0, 16)}`;
 }
 
-/** The `issuer` and `subject` of a client as a JSON object of limited size. */
+/** The `issuer`, `subject` and `namespace` of a client as a JSON object of limited size. */
 export type ClientName = string;
 
 /** The name of all clients without a valid token. */
@@ -92,7 +93,8 @@ export function clientNameOf({ identity }: Actor): ClientName {
   if (identity === null) return ANONYMOUS;
   let name = clientNames.get(identity);
   if (name === undefined) {
-    name = JSON.stringify({ issuer: cutName(identity.issuer), subject: cutName(identity.subject) });
+    const [issuer, subject] = [cutName(identity.issuer), cutName(identity.subject)];
+    name = JSON.stringify({ issuer, subject, namespace: identity.namespace });
     clientNames.set(identity, name);
   }
   return name;

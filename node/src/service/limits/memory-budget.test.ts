@@ -205,3 +205,12 @@ test("the memory accounts of idle clients are deleted, and those in use are kept
   budget.uploads.release(clientOf("a"), bytes);
   assert.equal(fill(budget, "upload"), bytes);
 });
+
+test("namespaces with the same subject neither share an account nor see each other's use", () => {
+  const { uploads } = makeBudget();
+  const red = { issuer: "issuer", subject: "a", namespace: "red/" };
+  const others = [{ ...red, namespace: "blue/" }, clientOf("a")];
+  while (uploads.tryReserve(red, 1024));
+  for (const client of others) assert.ok(uploads.tryReserve(client, 1024));
+  assert.match(uploads.exhausted(others[0] ?? null).message, /this client holds 1024 bytes \(/);
+});

@@ -20,7 +20,7 @@ import type { Identity } from "../authorization.ts";
 import { Semaphore, ShardSemaphores } from "./semaphore.ts";
 
 /** The client that memory is charged to. null: all clients without any permission together. */
-export type MemoryClient = Pick<Identity, "issuer" | "subject"> | null;
+export type MemoryClient = Pick<Identity, "issuer" | "subject" | "namespace"> | null;
 
 /** The current usage and the limits of one kind of memory use, in bytes. */
 export interface MemoryUsage {
@@ -84,8 +84,8 @@ class Pool {
   readonly #setAsideBytes: number;
   readonly #clientShareBytes: number;
   #lightBytes = 0;
-  /** Accounts by issuer, then subject. Empty ones are kept, so a request allocates nothing. */
-  readonly #accounts = new Map<string, Map<string, Account>>();
+  /** Accounts by namespace, issuer and subject. Empty ones stay, so requests allocate nothing. */
+  readonly #accounts = new Map<string | undefined, Map<string, Map<string, Account>>>();
   readonly #anonymous: Account = { bytes: 0 };
   #accountCount = 0;
   #sweepAt = ACCOUNTS_MAX;
@@ -145,28 +145,33 @@ class Pool {
 
   accountOf(client: MemoryClient): Account {
     if (client === null) return this.#anonymous;
-    return this.#accounts.get(client.issuer)?.get(client.subject) ?? this.#open(client);
+    const { namespace, issuer, subject } = client;
+    return this.#accounts.get(namespace)?.get(issuer)?.get(subject) ?? this.#open(client);
   }
 
   #isLight(account: Account): boolean {
     return account.bytes <= this.#clientShareBytes;
   }
 
-  #open({ issuer, subject }: NonNullable<MemoryClient>): Account {
+  #open({ namespace, issuer, subject }: NonNullable<MemoryClient>): Account {
     if (this.#accountCount >= this.#sweepAt) this.#sweep();
     const account = { bytes: 0 };
-    const subjects = this.#accounts.get(issuer) ?? new Map<string, Account>();
-    this.#accounts.set(issuer, subjects.set(subject, account));
+    const issuers = this.#accounts.get(namespace) ?? new Map<string, Map<string, Account>>();
+    const subjects = issuers.get(issuer) ?? new Map<string, Account>();
+    this.#accounts.set(namespace, issuers.set(issuer, subjects.set(subject, account)));
     this.#accountCount += 1;
     return account;
   }
 
   #sweep(): void {
     this.#accountCount = 0;
-    for (const [issuer, subjects] of this.#accounts) {
-      for (const [subject, { bytes }] of subjects) if (bytes === 0) subjects.delete(subject);
-      if (subjects.size === 0) this.#accounts.delete(issuer);
-      this.#accountCount += subjects.size;
+    for (const [namespace, issuers] of this.#accounts) {
+      for (const [issuer, subjects] of issuers) {
+        for (const [subject, { bytes }] of subjects) if (bytes === 0) subjects.delete(subject);
+        if (subjects.size === 0) issuers.delete(issuer);
+        this.#accountCount += subjects.size;
+      }
+      if (issuers.size === 0) this.#accounts.delete(namespace);
     }
     // Delete empty client accounts again only once the number of accounts has doubled.
     this.#sweepAt = Math.max(ACCOUNTS_MAX, 2 * this.#accountCount);
@@ -205,7 +210,8 @@ export class MemoryKind {
   exhausted(client: MemoryClient): ApiError {
     const pool = this.#poolOf(client);
     const what = `not enough memory for this ${this.#authenticated.kind}`;
-    const own = `this client holds ${pool.accountOf(client).bytes} of ${pool.bytes} bytes in use`;
+    const unit = client?.namespace === undefined ? `of ${pool.bytes} bytes in use` : "bytes";
+    const own = `this client holds ${pool.accountOf(client).bytes} ${unit}`;
     return new ApiError("OVERLOADED", `${what}: ${own} (limits.memoryBudgetBytes)`);
   }
 

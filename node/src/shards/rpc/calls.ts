@@ -274,12 +274,17 @@ const lease = struct<LeaseRow>({
 const proposal: Format<RequestOf<"propose">> = {
   write: (to, { command, writer }) => {
     commandFormat.write(to, command);
-    return writer === null ? to.u8(0) : to.u8(1).text(writer.issuer).text(writer.subject);
+    if (writer === null) return to.u8(0);
+    const { issuer, subject, namespace = "" } = writer;
+    return to.u8(1).text(issuer).text(subject).text(namespace);
   },
-  read: (from) => ({
-    command: commandFormat.read(from),
-    writer: flag.read(from) ? { issuer: from.text(), subject: from.text() } : null,
-  }),
+  read: (from) => {
+    const command = commandFormat.read(from);
+    if (!flag.read(from)) return { command, writer: null };
+    const writer = { issuer: from.text(), subject: from.text() };
+    const namespace = from.text();
+    return { command, writer: namespace === "" ? writer : { ...writer, namespace } };
+  },
 };
 const grouping = struct<KeyGrouping>({ delimiter: bytes, prefixBytes: u64 });
 

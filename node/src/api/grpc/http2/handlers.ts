@@ -2,7 +2,7 @@
  * Counts the unfinished calls of a connection. A handler continues after its stream was reset, so
  * the limit on streams doesn't bound them ("rapid reset", CVE-2023-44487).
  */
-import type { MemoryClient } from "../../../service/index.ts";
+import { clientKey, type MemoryClient } from "../../../service/index.ts";
 
 /** Above this many handlers, a connection rejects the clients that have abandoned many calls. */
 export const HANDLERS_MAX = 2_000;
@@ -10,7 +10,7 @@ export const HANDLERS_MAX = 2_000;
 export const ABANDONED_MAX = 16;
 
 function keyOf(client: MemoryClient): string {
-  return client === null ? "" : `${client.issuer}\n${client.subject}`;
+  return client === null ? "" : clientKey(client);
 }
 
 export class Handlers {
