@@ -4,13 +4,17 @@
  * only on shard 0 and its hosts, and its end reaches exactly those.
  */
 import {
+  ALL_KEYS,
   type Command,
   type CommandResult,
   commonPrefix,
+  findInterval,
   fromBound,
   hasKey,
+  type Interval,
   type LeaseHost,
   prefixInterval,
+  type Revision,
   toBound,
 } from "../../kv/index.ts";
 import { type Deadline, type LeaseRow, tolerate } from "../../replica/index.ts";
@@ -118,8 +122,10 @@ export class ShardedLeases {
       const result = await topology.home.call("propose", { command, writer: null }, deadline);
       if (result.type === "deleted") {
         const patience = topology.deadline(Math.min(COUNT_MS, deadline.leftMs));
+        // If the lease was replaced since it was read, the revision may be another client's write.
+        const deletion = { revision: result.revision, intervals: command.intervals ?? [ALL_KEYS] };
         const counts = this.#shardsOf(row?.hosts ?? []).map((shard) =>
-          countEvents(shard, result, patience).catch(tolerate),
+          countEvents(shard, deletion, patience).catch(tolerate),
         );
         const count = (await Promise.all(counts)).reduce<number>((sum, one) => sum + (one ?? 0), 0);
         return { ...result, count: result.count + count };
@@ -160,10 +166,10 @@ async function ownedKeys(
   return found;
 }
 
-/** Counts a shard's events at the revision of a result. */
+/** Counts a shard's events at a revision, for the keys in some sorted intervals. */
 async function countEvents(
   shard: ShardClient,
-  { revision }: CommandResult,
+  { revision, intervals }: { readonly revision: Revision; readonly intervals: readonly Interval[] },
   deadline: Deadline,
 ): Promise<number> {
   await shard.sync(deadline);
@@ -172,7 +178,8 @@ async function countEvents(
     const request = { from, bytesMax: COUNT_BYTES, closed: revision };
     const result = await shard.call("events", request, deadline);
     if (result.type === "compacted") break;
-    count += result.events.filter((event) => event.revision === revision).length;
+    const events = result.events.filter((event) => event.revision === revision);
+    count += events.filter(({ key }) => findInterval(intervals, toBound(key))).length;
     from = result.next;
   }
   return count;
