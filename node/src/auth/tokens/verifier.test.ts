@@ -229,3 +229,15 @@ test("changed auth rules apply to the next request, even if its token is cached"
   verifier.setRules({ keys: await loadKeys([spec]), policies: noPolicies });
   assert.equal(reasonOf(verifier, token), "signatureInvalid");
 });
+
+test("a certificate's identity is reused until the rules change or it expires", async () => {
+  using directory = makeDirectory();
+  const { verifier } = await makeSecretVerifier(directory);
+  const certificate = { commonName: "alice", notBeforeMs: 0, notAfterMs: nowMs + 1 };
+  const first = verifier.identify(certificate, nowMs);
+  assert.equal(first.type, "identity");
+  assert.equal(verifier.identify(certificate, nowMs), first);
+  assert.equal(verifier.identify(certificate, nowMs + 1).type, "rejected");
+  verifier.setRules({ ...verifier.rules });
+  assert.notEqual(verifier.identify(certificate, nowMs), first);
+});

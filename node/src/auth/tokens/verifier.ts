@@ -70,6 +70,7 @@ export interface Verifier {
   verify(authorization: string | undefined, nowMs: number): VerifiedIdentity | AuthFailure;
   /** Whether verifying is expensive: the token is uncached, and long or public-key signed. */
   isCostly(authorization: string | undefined, nowMs: number): boolean;
+  /** Returns the same object for a certificate until the rules change, as `verify` does. */
   identify(certificate: ClientCertificate, nowMs: number): VerifiedIdentity | AuthFailure;
   /** Rechecks a logged-in user against the current policies, and renews even an expired token. */
   resume(identity: VerifiedIdentity, nowMs: number): VerifiedIdentity | AuthFailure;
@@ -157,6 +158,18 @@ function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
   };
 }
 
+function identityOfCertificate(certificate: ClientCertificate, rules: AuthRules): VerifiedIdentity {
+  const { commonName, ...window } = certificate;
+  return {
+    type: "identity",
+    subject: commonName,
+    issuer: CERTIFICATE_ISSUER,
+    keyName: CERTIFICATE_ISSUER,
+    ...window,
+    ...accessOf(rules, CERTIFICATE_ISSUER, commonName),
+  };
+}
+
 /** Lists all policies and users with their grants, from which the tenants follow. */
 export function principalsOf(rules: AuthRules): readonly Principal[] {
   const { policies } = rules.policies;
@@ -241,6 +254,7 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
   const renewals = new Renewals({ lifetimeMs: limits.loginLifetimeMs, clockSkewMs });
   let rules = initial;
   let resumed = new WeakMap<VerifiedIdentity, VerifiedIdentity | AuthFailure>();
+  let certified = new WeakMap<ClientCertificate, VerifiedIdentity>();
   let cacheHits = 0;
   let cacheMisses = 0;
 
@@ -277,15 +291,9 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
       const known = memory.recall(authorization, token, nowMs);
       return nowMs >= (known?.notAfterMs ?? nowMs) && isCostlyToken(token);
     },
-    identify: ({ commonName, ...window }, nowMs) => {
-      const identity: VerifiedIdentity = {
-        type: "identity",
-        subject: commonName,
-        issuer: CERTIFICATE_ISSUER,
-        keyName: CERTIFICATE_ISSUER,
-        ...window,
-        ...accessOf(rules, CERTIFICATE_ISSUER, commonName),
-      };
+    identify: (certificate, nowMs) => {
+      const identity = certified.get(certificate) ?? identityOfCertificate(certificate, rules);
+      certified.set(certificate, identity);
       return checkWindow(identity, nowMs) ?? identity;
     },
     resume: (identity, nowMs) => {
@@ -303,6 +311,7 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
       rules = next;
       memory.forgetAll();
       resumed = new WeakMap();
+      certified = new WeakMap();
     },
     renewals,
     forgetOld: (nowMs) => {
