@@ -9,6 +9,8 @@ import { ShardedStore } from "../../integration/harness/sharded-store.test-kit.t
 import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 
 export const SHARDS = 3;
+/** The default. In other tests, nodes reread their keys and certificates 20 times as often. */
+const SHIPPED_RELOAD_MS = 2000;
 
 export interface Stores extends AsyncDisposable {
   /** The storage options of each tenant's API server. */
@@ -54,7 +56,10 @@ export async function startSharedStore(count: number): Promise<Stores & { store:
     environment: MEMORY_AS_IN_PODS,
     settings: {
       tls: { ...files.settings["tls"], identityCaFile: storeCaFile },
-      auth: { policiesFile: files.add("policies.json", JSON.stringify({ policies })) },
+      auth: {
+        policiesFile: files.add("policies.json", JSON.stringify({ policies })),
+        reloadMs: SHIPPED_RELOAD_MS,
+      },
     },
   });
   await using onFailure = new AsyncDisposableStack();
