@@ -4,6 +4,7 @@ import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
+import { ReplicaError } from "../../replica/index.ts";
 import type { Caller } from "../gate.ts";
 import type { Service } from "../service.ts";
 import type { Change } from "./changes.ts";
@@ -406,23 +407,27 @@ test("overlapping watches get all of their events from a backlog of very large r
 test("a namespace's watch of the whole history doesn't delay another one's catching up", async (t) => {
   await using store = await open();
   const { api, service } = store;
-  const fill = async (steps: number): Promise<number> => {
-    const keys = Array.from({ length: 64 * steps }, (_, at) => `${at}`.padEnd(1000, "k"));
-    return Math.max(...(await Promise.all(keys.map((key) => store.put(key, "")))));
-  };
-  const from = await fill(24);
-  await fill(2);
+  await store.put("old", "");
+  const from = await store.put("old", "");
+  // These events take several reads, so a watch that starts before them needs a sweep.
+  await Promise.all(Array.from({ length: 200 }, (_, at) => store.put(`${at}`.padEnd(1000), "")));
   const revision = await store.put("blue/a", "1");
   const watchIn = async (namespace: string, from: number) => {
     const token = api.bearer([{ prefix: "", verbs: ["read"] }], "test", namespace);
-    const caller = { identity: service.gate.authenticate(token), deadlineMs: 60_000 };
+    const caller = { identity: service.gate.authenticate(token), deadlineMs: 10_000 };
     const watch = await service.watches.open(caller, { range: everything, from, only: null });
     return { watch, page: watch.next(caller) };
   };
-  const reads = t.mock.method(api.node.memory.reader, "events");
+  const { reader } = api.node.memory;
+  const events = reader.events.bind(reader);
+  const withEndlessPast: typeof events = (at, bytesMax) => {
+    if (at.revision < from) throw new ReplicaError("OVERLOADED", "the sweep must try again");
+    return events(at, bytesMax);
+  };
+  t.mock.method(reader, "events", withEndlessPast);
   const [red, blue] = await Promise.all([watchIn("red/", 1), watchIn("blue/", from)]);
-  assert.deepEqual(await showAll(await blue.page), [`${revision} blue/a 1 created`]);
-  assert.ok(reads.mock.callCount() < 16, `${reads.mock.callCount()} reads came first`);
+  const page = await blue.page;
   for (const { watch } of [red, blue]) watch.close();
-  await red.page;
+  assert.deepEqual(await showAll(page), [`${revision} blue/a 1 created`]);
+  assert.deepEqual((await red.page).changes, []);
 });
