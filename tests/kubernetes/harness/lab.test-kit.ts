@@ -1,7 +1,8 @@
 /** Runs the tests on "the lab", a local Kubernetes cluster whose machines can be made to fail. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { requireLab } from "../../../scripts/lab.ts";
 import { mustRun, run } from "./kube.test-kit.ts";
 
@@ -9,6 +10,7 @@ import { mustRun, run } from "./kube.test-kit.ts";
 const INSTALL_MS = 60 * 60_000;
 const UP_MS = 10 * 60_000;
 const FAULT_MS = 3 * 60_000;
+const KUBELET_POLL_MS = 500;
 const NODES = 3;
 /** How long to wait for Ready Kubernetes nodes, since one may have just been powered on. */
 const NODES_READY_S = 60;
@@ -47,7 +49,37 @@ export async function bringUpLab(command: string): Promise<void> {
   await mustRun(command, ["down"], { timeoutMs: FAULT_MS });
   // Unsets KUBECONFIG, or the CSI provisioner would connect to the cluster that it names.
   const up = ["-u", "KUBECONFIG", command, "up", "--nodes", `${NODES}`];
-  await mustRun("env", up, { timeoutMs: UP_MS });
+  let isStarting = true;
+  const started = mustRun("env", up, { timeoutMs: UP_MS }).finally(() => {
+    isStarting = false;
+  });
+  await Promise.all([started, restartFailedKubelets(command, () => isStarting)]);
+}
+
+/**
+ * Restarts each machine whose kubelet has exited, once, as its init system would. The machines
+ * share a file system, so kubelets that start together can race for the device plugins' socket.
+ */
+async function restartFailedKubelets(command: string, isStarting: () => boolean): Promise<void> {
+  const candidates = new Set(Array.from({ length: NODES }, (_, index) => `${index}`));
+  while (isStarting()) {
+    await setTimeout(KUBELET_POLL_MS);
+    for (const index of [...candidates].filter(hasKubeletExited)) {
+      candidates.delete(index);
+      console.log(`Restarting node-${index}, whose kubelet exited`);
+      await mustRun(command, ["kill-node", index], { timeoutMs: FAULT_MS });
+      await mustRun(command, ["start-node", index], { timeoutMs: FAULT_MS });
+    }
+  }
+}
+
+function hasKubeletExited(index: string): boolean {
+  const pids = join(labHome(), `run/pid/node-${index}`);
+  // kube-proxy is the last process that a machine starts.
+  if (!existsSync(join(pids, "kube-proxy"))) return false;
+  const pid = readFileSync(join(pids, "kubelet"), "utf8").trim();
+  // A zombie has no executable.
+  return !existsSync(`/proc/${pid}/exe`);
 }
 
 /**
