@@ -37,8 +37,6 @@ const PATCHES = [
   // Give the clients a token.
   ["etcd.go", "\tconfig.Context = ctx\n", withToken("config")],
   ["etcd_test.go", /\t\w+, err := etcdAPI\.New\(cfg\)/g, withToken("cfg")],
-  // Leave out the test of etcd's users and roles.
-  ["etcd_test.go", "func TestUserManagement(", "func userManagement("],
 ] as const;
 
 function build(): string {

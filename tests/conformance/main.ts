@@ -82,9 +82,7 @@ header's revision when they compare a cached response with a new one. A move rai
   {
     name: "cilium",
     title: "How Cilium uses its store",
-    about: `\`${ciliumSuite}\`.
-
-Not run: \`TestUserManagement\`. It creates users and roles.`,
+    about: `\`${ciliumSuite}\`.`,
     run: runCiliumTests,
   },
   {
