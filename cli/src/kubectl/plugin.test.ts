@@ -45,6 +45,31 @@ test("kubectl kv finds a store by name, leaves no child process running, and pas
   assert.deepEqual(running(), []);
 });
 
+test("kubectl kv users takes the store's name first, and keeps the two kinds of namespace apart", async () => {
+  const node = await startBackend("store-1");
+  const user = { name: "app", passwordIds: [], roles: ["reader"], namespace: "blue/" };
+  const written: string[] = [];
+  node.behaviour = ({ method }, response, body) => {
+    if (method === "PUT") written.push(`${body}`);
+    response.setHeader("content-type", "application/json");
+    response.end(JSON.stringify(method === "PUT" ? user : { users: written.map(() => user) }));
+  };
+  const { plugin, calls, running } = fakeKubectl(responsesFor(portOf(node)));
+  const flags = ["-n", "shop", "--key-namespace", "blue/", "--role", "reader"];
+  const added = await plugin(["users", "add", "store", "app", ...flags]);
+  assert.equal(added.code, 0, added.err);
+  assert.deepEqual(node.received, ["GET /v1/users", "PUT /v1/users/app?create=true"]);
+  const { passwords, ...fields } = JSON.parse(written.join());
+  assert.deepEqual(fields, { roles: ["reader"], namespace: "blue/" });
+  assert.match(passwords.join(), /^\$scrypt\$/);
+  const password = added.out.trim();
+  assert.ok(password !== "" && ![...written, ...calls()].join().includes(password));
+  for (const call of calls()) assert.match(call, /^--namespace=shop /);
+  const listed = await plugin(["users", "list", "store"]);
+  assert.match(listed.out, /^app +0 +reader +blue\/ /m, listed.err);
+  assert.deepEqual(running(), []);
+});
+
 test("kubectl kv doesn't wait for the browser that was opened for a sign-in to exit", async () => {
   const { plugin, running } = fakeKubectl({
     "get kvclusters": { opensBrowser: true, out: { ...store, status: {} } },
