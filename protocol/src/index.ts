@@ -238,6 +238,7 @@ export {
 } from "./transaction.ts";
 export {
   AUTH_NAME_PATTERN,
+  BCRYPT_HASH_PATTERN,
   type LoginRequest,
   type LoginResponse,
   loginRequestSchema,

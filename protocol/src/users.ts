@@ -39,6 +39,10 @@ export const passwordHashFormat = {
 export const PASSWORD_HASH_PATTERN: RegExp =
   /^\$scrypt\$ln=14,r=8,p=1\$[A-Za-z0-9+/]{22}\$[A-Za-z0-9+/]{43}$/;
 
+/** Matches the bcrypt hashes that a node accepts from etcd: those with a cost of 4 to 12. */
+export const BCRYPT_HASH_PATTERN: RegExp =
+  /^\$2[aby]\$(0[4-9]|1[0-2])\$([./A-Za-z0-9]{22})([./A-Za-z0-9]{31})$/;
+
 /** The length of a password's ID: the start of the SHA-256 of its hash, in hexadecimal. */
 export const PASSWORD_ID_CHARS = 32;
 

@@ -90,6 +90,7 @@ const homes: Readonly<Record<string, RegExp>> = {
   rocksdb: /^node\/src\/storage\//,
   fastify: /^(node\/src\/api\/http\/|scripts\/generators\/openapi\.ts$)/,
   jsonwebtoken: /^(node\/src\/auth|client\/src)\//,
+  bcryptjs: /^node\/src\/auth\/users\//,
   "prom-client": /^(node\/src\/metrics|operator\/src\/controller)\//,
   "@aws-sdk/client-s3": /^node\/src\/backup\/stores\/s3-/,
   "age-encryption": /^(node|cli)\/src\/backup\//,

@@ -1,9 +1,9 @@
 /**
- * Copies etcd's users and roles to a KVCluster. Passwords aren't copied: a running etcd reveals no
- * hashes, and nodes don't accept a snapshot's bcrypt hashes. What the target has is never changed.
+ * Copies etcd's users and roles to a KVCluster. Passwords come only from a snapshot, as a running
+ * etcd reveals no hashes. What the target has is never changed.
  */
 import { isDeepStrictEqual } from "node:util";
-import { ROOT_ROLE } from "@kvcluster/protocol";
+import { BCRYPT_HASH_PATTERN, ROOT_ROLE } from "@kvcluster/protocol";
 import * as auth from "@kvcluster/protocol/etcd-auth";
 import { type EtcdClient, EtcdError, mapCalls } from "./etcd-client.ts";
 
@@ -12,6 +12,8 @@ interface User {
   readonly roles: readonly string[];
   /** Whether the user is known to have only a client certificate. */
   readonly hasNoPassword: boolean;
+  /** etcd's bcrypt hash, if it's known. */
+  readonly passwordHash?: string;
 }
 
 interface Role {
@@ -68,11 +70,13 @@ export async function copyAccounts(source: Accounts, target: EtcdClient): Promis
   }
   for (const user of source.users) {
     const roles = user.roles.filter((role) => usable.has(role));
+    // Nodes reject a hash that costs too much. Its user is copied without a password.
+    const passwordHash = BCRYPT_HASH_PATTERN.exec(user.passwordHash ?? "")?.[0] ?? "";
     const why = existing.users.some(({ name }) => name === user.name)
       ? "the target already has it"
-      : await whyFailed(addUser(target, { ...user, roles }));
+      : await whyFailed(addUser(target, { ...user, roles, passwordHash }));
     if (why !== null) skipped.push(`user ${JSON.stringify(user.name)}: ${why}`);
-    else if (!user.hasNoPassword) needPassword.push(user.name);
+    else if (!user.hasNoPassword && passwordHash === "") needPassword.push(user.name);
   }
   return { needPassword, skipped };
 }
@@ -107,12 +111,14 @@ async function addRole(target: EtcdClient, { name, permissions }: Role): Promise
   }
 }
 
-async function addUser(target: EtcdClient, { name, roles, hasNoPassword }: User): Promise<void> {
+async function addUser(target: EtcdClient, user: Required<User>): Promise<void> {
+  const { name, roles, hasNoPassword, passwordHash } = user;
   const add = [auth.AuthUserAddRequest, auth.AuthUserAddResponse] as const;
   const grant = [auth.AuthUserGrantRoleRequest, auth.AuthUserGrantRoleResponse] as const;
   // For a KVCluster, unlike for etcd, an empty password is none.
   const options = { noPassword: hasNoPassword };
-  await target.call(`${SERVICE}/UserAdd`, add, { name, password: "", hashedPassword: "", options });
+  const hashedPassword = btoa(passwordHash);
+  await target.call(`${SERVICE}/UserAdd`, add, { name, password: "", hashedPassword, options });
   for (const role of roles)
     await target.call(`${SERVICE}/UserGrantRole`, grant, { user: name, role });
 }

@@ -73,8 +73,8 @@ export class SnapshotSource implements Source {
   /** Returns etcd's users and roles. */
   accounts(): Accounts {
     const users = Array.from(this.#file.rows("authUsers"), ({ value }) => {
-      const { name, roles, options } = UserRecord.decode(value);
-      return { name, roles, hasNoPassword: options?.noPassword === true };
+      const { name, password, roles, options } = UserRecord.decode(value);
+      return { name, roles, hasNoPassword: options?.noPassword === true, passwordHash: password };
     });
     const roles = Array.from(this.#file.rows("authRoles"), ({ value }) => {
       const { name, keyPermission } = RoleRecord.decode(value);

@@ -26,6 +26,7 @@ const patterns: readonly (readonly [RegExp, string])[] = [
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, REMOVED],
   [/\b(Bearer|Basic) +[\w.~+/=-]{8,}/gi, `$1 ${REMOVED}`],
   [/\$scrypt\$[\w=,$+/]+/g, REMOVED],
+  [/\$2[aby]\$\d\d\$[\w./]+/g, REMOVED],
   // The user name and password in a URL, and the signature of a presigned backup URL.
   [/\b([a-z][a-z0-9+.-]{0,30}:\/\/)([^\s/@"']+|[^\s/@"':]*:[^\s"']{1,200})@/gi, `$1${REMOVED}@`],
   [/\b(https?:\/\/[^\s?"']+)\?[^\s"']+/gi, `$1?${REMOVED}`],

@@ -22,6 +22,7 @@ const leaks: readonly (readonly [text: string, hidden: string])[] = [
   ["url: https://ann:hunter2222@backups.test/store.kvsnap", "hunter2222"],
   ["url: https://backups.test/store.kvsnap?X-Amz-Signature=abcdefgh", "abcdefgh"],
   ["started with password=hunter2222", "hunter2222"],
+  [`hash $2a$10$${"a./".repeat(17)}zz`, "zz"],
   ["started with password=hunter2", "hunter2"],
   ['password: "correct horse battery"', "battery"],
   [String.raw`{"msg":"got {\"password\":\"hunter2222\"}"}`, "hunter2222"],

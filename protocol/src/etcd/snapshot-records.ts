@@ -2,9 +2,10 @@
 import { Permission, UserAddOptions } from "./auth-messages.ts";
 import { message, nested, repeated, text } from "./message-codec.ts";
 
-/** A row of the bucket `authUsers` (`authpb.User`), without its password. */
+/** A row of the bucket `authUsers` (`authpb.User`). `password` is a bcrypt hash. */
 export const UserRecord = message({
   name: text(1),
+  password: text(2),
   roles: repeated(text(3)),
   options: nested(4, () => UserAddOptions),
 });

@@ -133,7 +133,7 @@ if (isLong) {
       const output = await move.copy("--keep-revisions").exits(0);
       assert.match(output, /Skipped role "taken": the target has it with other permissions/);
       assert.match(output, /need a new password .*: \["anna","shop"\]/);
-      await assertAccounts(cluster);
+      await assertAccounts(cluster, 0);
     }, ONE_NODE),
   );
 
@@ -150,8 +150,9 @@ if (isLong) {
       await writeFile(`${file}.bad`, (await readFile(file)).fill(0x55, 9000, 9008));
       const run = (path: string) => startKv(t, cluster, ["snapshot", "import-etcd", path, move.to]);
       assert.match(await run(`${file}.bad`).exits(1), /SHA-256 is wrong/);
-      assert.match(await run(file).exits(0), /need a new password .*: \["shop"\]/);
-      await assertAccounts(cluster);
+      assert.doesNotMatch(await run(file).exits(0), /need a new password/);
+      await assertAccounts(cluster, 1);
+      assert.deepEqual([await logIn(cluster, "password"), await logIn(cluster, "x")], [200, 401]);
       await assertSameHistory(move, base, last);
       assert.deepEqual(await listLeases(move.target), [UNUSED, SESSION]);
       assert.equal(await move.application.renew(SESSION), 600n);
@@ -168,12 +169,27 @@ async function addAccounts({ etcd }: Move): Promise<void> {
   await etcd.ctl("user", "grant-role", "shop", "shop");
 }
 
-async function assertAccounts(cluster: TestCluster): Promise<void> {
+/** Logs in as `shop`. @returns the response's status */
+async function logIn({ nodes }: TestCluster, password: string): Promise<number> {
+  const response = await fetch(`http://${nodes[0]?.clientAddress}/v1/login`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ name: "shop", password }),
+  });
+  await response.arrayBuffer();
+  return response.status;
+}
+
+async function assertAccounts(cluster: TestCluster, passwords: number): Promise<void> {
   const { admin } = cluster.client();
-  assert.deepEqual(await admin.users(), [
-    { name: "anna", passwordIds: [], roles: [] },
-    { name: "shop", passwordIds: [], roles: ["shop"] },
-  ]);
+  const users = await admin.users();
+  assert.deepEqual(
+    users.map(({ passwordIds, ...user }) => ({ ...user, passwords: passwordIds.length })),
+    [
+      { name: "anna", passwords: 0, roles: [] },
+      { name: "shop", passwords, roles: ["shop"] },
+    ],
+  );
   const { permissions } = await admin.role("shop");
   assert.deepEqual(permissions, [{ key: "shop/", prefix: true, verbs: ["read", "write"] }]);
 }

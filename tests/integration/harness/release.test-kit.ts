@@ -7,9 +7,8 @@ import { bundleFiles } from "../../../scripts/bundle.ts";
  * @returns the bundled program, which starts much faster than its source
  */
 export async function bundleNode(root: string): Promise<string> {
-  const files = ["bin/main.ts", "storage/writer/writer-thread.ts"].map((file) =>
-    join(root, "node/src", file),
-  );
+  const threads = ["auth/users/bcrypt-thread.ts", "storage/writer/writer-thread.ts"];
+  const files = ["bin/main.ts", ...threads].map((file) => join(root, "node/src", file));
   await bundleFiles(files, join(root, "node/dist"));
   return join(root, "node/dist/main.js");
 }

@@ -1,5 +1,5 @@
 /** The methods of etcd's Auth service that manage users and roles (its server/auth/store.go). */
-import { PASSWORD_HASH_PATTERN, ROOT_ROLE } from "@kvcluster/protocol";
+import { BCRYPT_HASH_PATTERN, PASSWORD_HASH_PATTERN, ROOT_ROLE } from "@kvcluster/protocol";
 import type { Message } from "@kvcluster/protocol/etcd";
 import * as auth from "@kvcluster/protocol/etcd-auth";
 import {
@@ -53,8 +53,10 @@ async function hashesOf(
   if (password !== "") return [await call.service.users.hash(callerOf(call), password)];
   if (hashedPassword === "") return [];
   const hash = Buffer.from(hashedPassword, "base64").toString("latin1");
-  if (PASSWORD_HASH_PATTERN.test(hash)) return [hash];
-  const why = "hashedPassword must be an scrypt hash in base64, not bcrypt. Send the password";
+  if (PASSWORD_HASH_PATTERN.test(hash) || BCRYPT_HASH_PATTERN.test(hash)) return [hash];
+  const why =
+    "hashedPassword must be the base64 of a bcrypt hash with a cost of 4 to 12, or of this " +
+    "store's scrypt hash. Send the password instead";
   throw new ApiError("INVALID_PARAMETER", why);
 }
 

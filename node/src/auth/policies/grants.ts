@@ -52,6 +52,13 @@ function endCovers(end: Uint8Array, rangeEnd: Uint8Array): boolean {
   return end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);
 }
 
+/** The verbs that a role can allow. Grants share these sets, since each outweighs a short key. */
+export const roleVerbs: Readonly<Record<"read" | "write" | "both", ReadonlySet<Verb>>> = {
+  read: new Set(["read"]),
+  write: new Set(["write"]),
+  both: new Set(["read", "write"]),
+};
+
 /** Joins the ranges that overlap or touch, so that a request may span several, as in etcd. */
 export function joinGrants(grants: readonly KeyGrant[]): readonly KeyGrant[] {
   const sorted = grants.toSorted((one, other) => Buffer.compare(one.start, other.start));
@@ -64,9 +71,9 @@ export function joinGrants(grants: readonly KeyGrant[]): readonly KeyGrant[] {
         joined.push({ start, end });
       else if (!endCovers(last.end, end)) last.end = end;
     }
-    for (const range of joined) {
-      const name = `${range.start.join()}-${range.end.join()}`;
-      byRange.set(name, { ...range, verbs: new Set([...(byRange.get(name)?.verbs ?? []), verb]) });
+    for (const { start, end } of joined) {
+      const name = `${start.length}:${Buffer.concat([start, end]).toString("latin1")}`;
+      byRange.set(name, { start, end, verbs: roleVerbs[byRange.has(name) ? "both" : verb] });
     }
   }
   return [...byRange.values()];

@@ -22,7 +22,7 @@ export type LogIn = (
 
 /** Logs in the users of the verifier's current rules. Their tokens last `ttlMs`. */
 export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => number): LogIn {
-  const passwords = new PasswordChecker();
+  const passwords = new PasswordChecker(() => verifier.rules.users?.bcryptCost ?? 0);
   // Rate-limit logins per password, and all failed ones together, so floods don't delay others.
   const paces = new LRUCache<string, Pace>({ max: PACES_MAX, memoMethod: () => new Pace() });
   const failurePace = new Pace();

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import { test } from "node:test";
+import { hashSync } from "bcryptjs";
+import { directoryOf } from "../../../testing/auth/users.ts";
+import { Users } from "./credentials.ts";
 import { PasswordChecker, QUEUED_MAX, QUEUED_PER_ADDRESS_MAX } from "./passwords.ts";
+
+const noBcrypt = () => 0;
 
 function makeCredential(chosen?: string) {
   const salt = randomBytes(16);
@@ -13,7 +18,7 @@ function makeCredential(chosen?: string) {
 function makeChecker(...credentials: ReturnType<typeof makeCredential>[]) {
   const hashed: string[] = [];
   let running = 0;
-  const checker = new PasswordChecker(async (password) => {
+  const checker = new PasswordChecker(noBcrypt, async (password) => {
     assert.equal(running++, 0, "two hashes at a time");
     await Promise.resolve(hashed.push(password));
     running -= 1;
@@ -104,7 +109,9 @@ test("logins with a correct generated password succeed even while wrong guesses 
 });
 
 test("a login doesn't share the result of a concurrent password check that uses the user's outdated credentials", async () => {
-  const checker = new PasswordChecker(async (password) => hash("sha256", password, "buffer"));
+  const checker = new PasswordChecker(noBcrypt, async (password) =>
+    hash("sha256", password, "buffer"),
+  );
   const login = { name: "app", password: "next" };
   const next = makeCredential("next");
   const checks = [checker.check(login, [], "proxy"), checker.check(login, [next], "proxy")];
@@ -113,7 +120,55 @@ test("a login doesn't share the result of a concurrent password check that uses 
 
 test("a zero-padded password is rejected, although the hash ignores the padding", async () => {
   const credential = makeCredential("chosen");
-  const checker = new PasswordChecker(async () => credential.key);
+  const checker = new PasswordChecker(noBcrypt, async () => credential.key);
   const check = (password: string) => checker.check({ name: "app", password }, [credential], "");
   assert.deepEqual([await check("chosen\0"), await check("chosen")], ["wrong", credential]);
+});
+
+function bcryptCredentials(passwordHash: string) {
+  return new Users(directoryOf({ app: [passwordHash] })).get("app")?.credentials ?? assert.fail();
+}
+
+test("a bcrypt hash accepts its password, even if another user's hash costs more", async () => {
+  // A test vector of Openwall's crypt_blowfish.
+  const credentials = bcryptCredentials(
+    "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW",
+  );
+  const checker = new PasswordChecker(() => 6);
+  const check = (password: string) => checker.check({ name: "app", password }, credentials, "");
+  assert.deepEqual([await check("U*U"), await check("U*U*")], [credentials[0], "wrong"]);
+});
+
+test("a bcrypt hash rejects an empty password, and other spellings of its password", async () => {
+  const longest = "é".repeat(36);
+  for (const [password, isAccepted] of [
+    ["", false],
+    ["a\0a", false],
+    [`${longest}x`, false],
+    [longest, true],
+  ] as const) {
+    const credentials = bcryptCredentials(hashSync(password, 4));
+    const derive = async (_password: string, { credential }: { credential: unknown }) =>
+      credential === undefined ? Buffer.alloc(0) : (credentials[0]?.key ?? assert.fail());
+    const checker = new PasswordChecker(() => 4, derive);
+    const result = await checker.check({ name: "app", password }, credentials, "");
+    assert.equal(result, isAccepted ? credentials[0] : "wrong", password);
+  }
+});
+
+test("if any user has a bcrypt hash, a failed login takes the same work for every name", async () => {
+  const users = new Users(directoryOf({ cheap: [hashSync("a", 4)], dear: [hashSync("a", 5)] }));
+  const cheap = users.get("cheap")?.credentials ?? assert.fail();
+  for (const credentials of [[], [makeCredential()], cheap, [makeCredential(), ...cheap]]) {
+    const work: string[] = [];
+    const checker = new PasswordChecker(
+      () => users.bcryptCost,
+      async (_password, { bcrypt }) => {
+        work.push(bcrypt ? `bcrypt ${Math.max(bcrypt.cost, bcrypt.paddedCost)}` : "scrypt");
+        return Buffer.alloc(bcrypt ? 31 : 32);
+      },
+    );
+    assert.equal(await checker.check({ name: "app", password: "b" }, credentials, ""), "wrong");
+    assert.deepEqual(work.sort(), ["bcrypt 5", "scrypt", "scrypt"]);
+  }
 });

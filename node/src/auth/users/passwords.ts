@@ -1,5 +1,5 @@
 /**
- * Checks passwords. One scrypt runs at a time, so logins take one thread of the pool and 16 MiB.
+ * Checks passwords. One hash runs at a time, so logins take one thread and about 16 MiB.
  * A correct password is hashed only once: etcd's Go client logs in again for every stream.
  *
  * Attempts wait in a queue that serves client addresses in turn, and that pauses after
@@ -14,6 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type LoginRequest, passwordHashFormat, USER_PASSWORDS_MAX } from "@kvcluster/protocol";
 import { LRUCache } from "lru-cache";
 import { Semaphore } from "../../service/index.ts";
+import { deriveBcryptKey, isBcryptPassword } from "./bcrypt.ts";
 import type { Credential } from "./credentials.ts";
 
 /** Maximum number of distinct login attempts in the queue. */
@@ -35,6 +36,7 @@ const CACHED_MAX = 4096;
 
 const NO_DEADLINE = Number.POSITIVE_INFINITY;
 const NO_SALT = Buffer.alloc(passwordHashFormat.saltBytes);
+const NO_BCRYPT_SALT = Buffer.alloc(22, ".");
 
 /** The matching credential, `wrong`, or `limited` if a rate limit prevented the check. */
 export type PasswordCheck = Credential | "wrong" | "limited";
@@ -46,14 +48,42 @@ interface Attempt {
   readonly digest: string;
 }
 
-function deriveKey(password: string, salt: Buffer): Promise<Buffer> {
+/** A hash to compute. Without a credential, it only takes time. */
+interface Step {
+  readonly credential: Credential | undefined;
+  readonly salt: Buffer;
+  readonly bcrypt?: { readonly cost: number; readonly paddedCost: number };
+}
+
+/**
+ * Returns the hashes that an attempt needs. A failure takes the same work for every name: two of
+ * scrypt, and one of bcrypt if any user has such a hash. No user has two, as etcd's API sets one.
+ * @param highestCost of all users' bcrypt hashes, or 0
+ */
+function stepsFor(credentials: readonly Credential[], highestCost: number): readonly Step[] {
+  const own = credentials.filter(({ bcryptCost }) => bcryptCost === undefined);
+  const steps = Array.from(
+    { length: USER_PASSWORDS_MAX },
+    (_, at): Step => ({ credential: own[at], salt: own[at]?.salt ?? NO_SALT }),
+  );
+  const credential = credentials.find(({ bcryptCost }) => bcryptCost !== undefined);
+  const cost = credential?.bcryptCost ?? highestCost;
+  if (cost === 0) return steps;
+  const salt = credential?.salt ?? NO_BCRYPT_SALT;
+  const step = { credential, salt, bcrypt: { cost, paddedCost: highestCost } };
+  return steps.toSpliced(own.length, 0, step);
+}
+
+function deriveKey(password: string, { salt, bcrypt }: Step): Promise<Buffer> {
+  if (bcrypt !== undefined) return deriveBcryptKey({ password, salt: salt.toString(), ...bcrypt });
   const { keyBytes, cost } = passwordHashFormat;
   return new Promise((resolve, reject) => {
     scrypt(password, salt, keyBytes, cost, (error, key) => (error ? reject(error) : resolve(key)));
   });
 }
 
-function hasTag(password: string, { salt }: Credential): boolean {
+function hasTag(password: string, { salt, bcryptCost }: Credential): boolean {
+  if (bcryptCost !== undefined) return false;
   const { tagBytes } = passwordHashFormat;
   const tag = Buffer.from(password.slice(0, 2 * tagBytes), "hex");
   return tag.length === tagBytes && timingSafeEqual(tag, salt.subarray(0, tagBytes));
@@ -65,6 +95,7 @@ function attemptKey({ digest, credentials }: Attempt): string {
 }
 
 export class PasswordChecker {
+  readonly #bcryptCost: () => number;
   readonly #derive: typeof deriveKey;
   readonly #digestKey = randomBytes(32);
   /** The digest of the correct password, by credential ID. */
@@ -87,8 +118,9 @@ export class PasswordChecker {
   /** The monotonic time in ms at which the delays imposed for all failed logins so far end. */
   #pausesEndMs = 0;
 
-  /** Creates a password checker. @param derive the hash function; scrypt by default */
-  constructor(derive: typeof deriveKey = deriveKey) {
+  /** @param bcryptCost returns the highest cost of any user's bcrypt hash, or 0 */
+  constructor(bcryptCost: () => number, derive: typeof deriveKey = deriveKey) {
+    this.#bcryptCost = bcryptCost;
     this.#derive = derive;
   }
 
@@ -134,7 +166,8 @@ export class PasswordChecker {
       return await this.#enqueue(attempt, address);
     }
     this.#skipping.set(tagged.id, true);
-    return (await this.#hash(attempt, tagged)).isCorrect ? tagged : "wrong";
+    const { isCorrect } = await this.#hash(attempt, { credential: tagged, salt: tagged.salt });
+    return isCorrect ? tagged : "wrong";
   }
 
   async #enqueue(attempt: Attempt, address: string): Promise<PasswordCheck> {
@@ -154,15 +187,13 @@ export class PasswordChecker {
     }
   }
 
-  /** A failure takes the same number of hashes, however many passwords the user has. */
   async #tryAll(attempt: Attempt): Promise<PasswordCheck> {
     const cached = attempt.credentials.find(({ id }) => this.#verified.get(id) === attempt.digest);
     if (cached !== undefined) return cached;
     let spentMs = 0;
-    for (let at = 0; at < USER_PASSWORDS_MAX; at += 1) {
-      const credential = attempt.credentials[at];
-      const { isCorrect, durationMs } = await this.#hash(attempt, credential);
-      if (credential !== undefined && isCorrect) return credential;
+    for (const step of stepsFor(attempt.credentials, this.#bcryptCost())) {
+      const { isCorrect, durationMs } = await this.#hash(attempt, step);
+      if (step.credential !== undefined && isCorrect) return step.credential;
       spentMs += durationMs;
     }
     this.#pausesEndMs = Math.max(this.#pausesEndMs, performance.now()) + PAUSE_FACTOR * spentMs;
@@ -170,16 +201,16 @@ export class PasswordChecker {
     return "wrong";
   }
 
-  #hash({ password, digest }: Attempt, credential: Credential | undefined) {
+  #hash({ password, digest }: Attempt, step: Step) {
+    const { credential, bcrypt } = step;
     return this.#hasher.run(null, NO_DEADLINE, async () => {
       const startedMs = performance.now();
-      const key = await this.#derive(password, credential?.salt ?? NO_SALT);
+      const key = await this.#derive(password, step);
       // Reject a trailing NUL. HMAC pads its key with zeros (RFC 2104 §2), so a password would have
       // many spellings, each of which costs a hash and replaces the cached one.
+      const isAllowed = bcrypt ? isBcryptPassword(password) : !password.endsWith("\0");
       const isCorrect =
-        credential !== undefined &&
-        timingSafeEqual(key, credential.key) &&
-        !password.endsWith("\0");
+        credential !== undefined && timingSafeEqual(key, credential.key) && isAllowed;
       if (isCorrect) this.#verified.set(credential.id, digest);
       return { isCorrect, durationMs: performance.now() - startedMs };
     });

@@ -182,6 +182,20 @@ test("a removed node fails its probes, closes its connections and accepts no mor
   await assert.rejects(late.call("GET /version"));
 });
 
+test("a user that is added with a bcrypt hash can log in, unless the hash costs too much", async () => {
+  await using server = await listen([]);
+  using admin = new GatewayClient(server.address, { authorization: server.bearer() });
+  const add = (cost: string) => {
+    const hash = `$2a$${cost}$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW`;
+    return admin.send("auth/user/add", { name: "app", hashedPassword: btoa(hash) }).response();
+  };
+  for (const cost of ["03", "13", "31"]) assert.equal((await add(cost)).status, 400);
+  assert.equal((await add("05")).status, 200);
+  using app = server.connect();
+  const login = await app.call("auth/authenticate", { name: "app", password: "U*U" });
+  assert.ok(login.token, JSON.stringify(login));
+});
+
 test("lease renewals alone keep a login valid, since Patroni sends nothing else", async (t) => {
   using directory = makeDirectory();
   const { password, hash } = await generatePassword();
