@@ -35,7 +35,7 @@ export function confine(
   const confined = grants.map(({ start, end, verbs }) => ({
     start: Buffer.concat([prefix, start]),
     end: end.length === 0 ? prefixEnd(prefix) : Buffer.concat([prefix, end]),
-    verbs: new Set([...verbs].filter((verb) => verb !== "admin")),
+    verbs: verbs.has("admin") ? new Set([...verbs].filter((verb) => verb !== "admin")) : verbs,
   }));
   return { grants: confined.filter(({ verbs }) => verbs.size > 0), namespace };
 }

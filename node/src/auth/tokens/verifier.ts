@@ -144,7 +144,7 @@ function isUnconfinedWithoutUser(policies: PolicySet, iss: string, sub: string):
  * Returns the grants and limits of an identity whose only claims are `iss` and `sub`. A certificate
  * with a user's name also gets all that the user has, as in etcd.
  */
-function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
+function compileAccess({ policies, users }: AuthRules, iss: string, sub: string) {
   const user = users?.get(sub);
   const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
   const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
@@ -157,13 +157,25 @@ function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
   };
 }
 
+const accessByUser = new WeakMap<AuthRules, Map<string, ReturnType<typeof compileAccess>>>();
+
+/** As `compileAccess`, but a user's tokens and connections share one copy of its grants. */
+function accessOf(rules: AuthRules, iss: string, sub: string): ReturnType<typeof compileAccess> {
+  if (rules.users?.get(sub) === undefined) return compileAccess(rules, iss, sub);
+  const known = accessByUser.get(rules) ?? new Map<string, ReturnType<typeof compileAccess>>();
+  const name = `${iss} ${sub}`;
+  const access = known.get(name) ?? compileAccess(rules, iss, sub);
+  accessByUser.set(rules, known.set(name, access));
+  return access;
+}
+
 /** Lists all policies and users with their grants, from which the tenants follow. */
 export function principalsOf(rules: AuthRules): readonly Principal[] {
   const { policies } = rules.policies;
   const candidatesFor = indexBySubject(policies, [USER_ISSUER, CERTIFICATE_ISSUER]);
   const users = (rules.users?.names ?? []).map((name): Principal => {
     const own = { ...rules, policies: { ...rules.policies, policies: candidatesFor(name) } };
-    return { ...accessOf(own, CERTIFICATE_ISSUER, name), kind: "users", name };
+    return { ...compileAccess(own, CERTIFICATE_ISSUER, name), kind: "users", name };
   });
   return [...users, ...policies.map((one): Principal => ({ ...one, kind: "policies" }))];
 }

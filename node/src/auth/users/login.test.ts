@@ -65,6 +65,12 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
   };
 }
 
+test("all tokens of a user share one copy of its grants", async (t) => {
+  const { logIn, verify } = await openNode(t);
+  const [one, other] = [await logIn(first.password), await logIn(first.password)];
+  assert.equal(verify(one).grants, verify(other).grants);
+});
+
 test("a login token is valid on every node that shares the peer secret, even while that secret is being rotated", async (t) => {
   const token = await (await openNode(t)).logIn(first.password);
   assert.equal((await openNode(t)).verify(token).subject, "app");

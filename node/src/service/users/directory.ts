@@ -26,6 +26,12 @@ export const ENTRIES_MAX = 2048;
 /** These two bound the grants that a request is checked against. */
 export const ROLES_PER_USER_MAX = 64;
 export const PERMISSIONS_PER_ROLE_MAX = 256;
+/**
+ * These two bound what every node compiles after each change. A permission counts once for each
+ * user who has it. Its size is that of its range, with the user's namespace.
+ */
+export const GRANTS_MAX = 16_384;
+export const GRANT_BYTES_MAX: number = 4 * 1024 * 1024;
 
 export interface StoredUser {
   readonly name: string;
@@ -88,10 +94,24 @@ function checkLimit(count: number, max: number, what: string): void {
   if (count > max) throw new ApiError("TOO_MANY_USERS", `the limit is ${max} ${what}`);
 }
 
+function checkGrants({ users, roles }: Directory): void {
+  const byRole = new Map(roles.map(({ name, permissions }) => [name, permissions]));
+  let [count, size] = [0, 0];
+  for (const user of users) {
+    const granted = user.roles.flatMap((role) => byRole.get(role) ?? []);
+    count += granted.length;
+    checkLimit(count, GRANTS_MAX, "permissions, counted once for each user who has them");
+    size += 2 * granted.length * Buffer.byteLength(user.namespace ?? "");
+    for (const { start, end } of granted) size += start.length + (end ?? start).length;
+  }
+  checkLimit(size, GRANT_BYTES_MAX, "bytes of permissions, counted once for each user");
+}
+
 /** Encodes a directory. @throws ApiError TOO_MANY_USERS */
 export function encodeDirectory(directory: Directory): Uint8Array {
   checkLimit(directory.users.length, ENTRIES_MAX, "users");
   checkLimit(directory.roles.length, ENTRIES_MAX, "roles");
+  checkGrants(directory);
   const encoded = encode(directoryFormat, directory);
   checkLimit(encoded.length, DIRECTORY_BYTES_MAX, "bytes of users and roles");
   return encoded;
