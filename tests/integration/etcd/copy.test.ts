@@ -171,7 +171,7 @@ async function addAccounts({ etcd }: Move): Promise<void> {
 
 /** Logs in as `shop`. @returns the response's status */
 async function logIn({ nodes }: TestCluster, password: string): Promise<number> {
-  const response = await fetch(`http://${nodes[0]?.clientAddress}/v1/login`, {
+  const response = await fetch(`${nodes[0]?.clientAddress}/v1/login`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ name: "shop", password }),

@@ -46,7 +46,7 @@ test(
     const logIns = (name: string) =>
       Promise.all(
         cluster.nodes.map(async ({ clientAddress }) => {
-          const response = await fetch(`http://${clientAddress}/v1/login`, {
+          const response = await fetch(`${clientAddress}/v1/login`, {
             method: "POST",
             headers: { "content-type": "application/json", connection: "close" },
             body: JSON.stringify({ name, password }),
