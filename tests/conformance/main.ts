@@ -64,10 +64,7 @@ that only their own writes take revisions, so their client numbers the revisions
 
 Changed: \`TestLeasingTxnOwnerIf\` uses the revision that its put returns, instead of assuming 2.
 The three tests named \`…OrderViolation\` cut members off instead of stopping them, because a
-restarted node accepts no connections until it has a quorum.
-
-Not run: \`TestElectionWithAuthEnabled\`. It creates users and roles,
-which KVCluster doesn't have.`,
+restarted node accepts no connections until it has a quorum.`,
     run: runRecipeTests,
   },
   {

@@ -38,8 +38,6 @@ function adapt(source: string): string {
     source
       .replace(/^package \w+$/m, "package recipes_test")
       .replaceAll("exampleEndpoints()", "shared().Endpoints, Token: shared().Token")
-      // Replace the test of etcd's users and roles with a stub that keeps "sync" imported.
-      .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex")
       // The one test that isolates a member needs the same real members as those with a bridge.
       .replace(/(func TestEndpointSwitchResolvesViolation\(.*?Size: 3)/s, "$1, UseBridge: true")
       // One test watches from revision 1, so it needs a new store, as those with a bridge get.
@@ -59,9 +57,24 @@ function adapt(source: string): string {
   );
 }
 
+/** Extracts the functions that create users from etcd's tests of its Auth API. */
+function userHelpers(authTests: string): string {
+  const helpers = authTests.match(/^(type user |func authSetup(Users|Root)\().*?^}/gms) ?? [];
+  return `package recipes_test
+import (
+  "strings"
+  "testing"
+  "github.com/stretchr/testify/require"
+  "go.etcd.io/etcd/api/v3/authpb"
+  pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+${helpers.join("\n")}`;
+}
+
 function build(): string {
   const cluster = readFileSync(join(import.meta.dirname, "recipes_cluster.go"), "utf8");
-  return buildOnce(`recipes-${VERSION}`, [cluster, main, tests, adapt].join(), (program) => {
+  const sources = [cluster, main, tests, adapt, userHelpers].join();
+  return buildOnce(`recipes-${VERSION}`, sources, (program) => {
     const directory = join(cache, "recipes");
     const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
     rmSync(directory, { recursive: true, force: true });
@@ -71,6 +84,8 @@ function build(): string {
       write(basename(path), adapt(readFileSync(join(cwd, path), "utf8")));
     }
     write("main_test.go", main);
+    const authTests = readFileSync(join(cwd, "integration/v3_auth_test.go"), "utf8");
+    write("users_test.go", userHelpers(authTests));
     write("framework/integration/cluster.go", cluster);
     write("go.mod", `module ${MODULE}\ngo 1.26\nrequire go.etcd.io/etcd/client/v3 ${VERSION}\n`);
     go(["test", "-mod=mod", "-c", "-o", program, "."], directory);

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -156,7 +157,9 @@ func MakeMultiNodeClients(_ testing.TB, c *Cluster, made *[]*clientv3.Client) fu
 }
 
 func NewClient(_ testing.TB, config clientv3.Config) (*clientv3.Client, error) {
-	config.Token = find(config.Endpoints[0]).cluster.Token
+	if config.Username == "" {
+		config.Token = find(config.Endpoints[0]).cluster.Token
+	}
 	config.DialOptions = []grpc.DialOption{
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			return find(address).dial(ctx, address)
@@ -186,6 +189,12 @@ func CloseClients(_ testing.TB, clients []*clientv3.Client) {
 	for _, client := range clients {
 		client.Close()
 	}
+}
+
+type GRPCAPI struct{ Auth pb.AuthClient }
+
+func ToGRPC(client *clientv3.Client) GRPCAPI {
+	return GRPCAPI{Auth: pb.NewAuthClient(client.ActiveConnection())}
 }
 
 func BeforeTest(testing.TB) {}
