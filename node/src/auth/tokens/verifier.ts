@@ -149,7 +149,9 @@ function compileAccess({ policies, users }: AuthRules, iss: string, sub: string)
   const user = users?.get(sub);
   const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
   const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
-  const confined = confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, claims)]);
+  // A namespace for a user's certificate also confines its password, which has the same roles.
+  const anyLogin = user === undefined ? claims : { iss: [CERTIFICATE_ISSUER, USER_ISSUER], sub };
+  const confined = confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, anyLogin)]);
   const escapes = confined.namespace !== undefined && isUnconfinedWithoutUser(policies, iss, sub);
   return {
     ...(escapes ? { ...confined, grants: [], conflict: UNCONFINED_CERTIFICATE } : confined),

@@ -51,6 +51,7 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
   return {
     auth,
     authorizer,
+    directory,
     clock,
     logged,
     signer,
@@ -69,6 +70,16 @@ test("all tokens of a user share one copy of its grants", async (t) => {
   const { logIn, verify } = await openNode(t);
   const [one, other] = [await logIn(first.password), await logIn(first.password)];
   assert.equal(verify(one).grants, verify(other).grants);
+});
+
+test("a namespace for a user's certificate also confines its password", async (t) => {
+  const { auth, directory, logIn, verify } = await openNode(t);
+  const match = { iss: "client-certificate", sub: "app" };
+  const grants = [{ prefix: "", verbs: ["read"] }];
+  const policies = [{ name: "app", match, namespace: "/app/", grants }];
+  directory.write("policies", JSON.stringify({ policies }));
+  await auth.reload();
+  assert.equal(verify(await logIn(first.password)).namespace, "/app/");
 });
 
 test("a login token is valid on every node that shares the peer secret, even while that secret is being rotated", async (t) => {
