@@ -110,7 +110,7 @@ export const metricGroups: readonly {
 /** The sampling interval for Node's event-loop delay. */
 const EVENT_LOOP_SAMPLE_MS = 20;
 
-function takeSnapshot(sources: MetricsSources): Snapshot {
+export function takeSnapshot(sources: MetricsSources): Snapshot {
   const { node } = sources;
   const replica = node.replica();
   return {

@@ -9,6 +9,7 @@ import {
   KeyRetirement,
   nextStep,
   type ReencryptionFacts,
+  type ReencryptionSetup,
   type ReencryptionStep,
 } from "./reencryption.ts";
 
@@ -188,16 +189,18 @@ test("re-encryption batches that finish quickly run without pauses, but wait if 
 test("re-encryption passes no key until the users have the current encryption key", async () => {
   const [old, current] = [Uint8Array.of(1), Uint8Array.of(2)];
   let users: Uint8Array = old;
-  const setup = {
+  const page = { rows: [], groups: [], revision: toRevision(9), more: false, count: 0 };
+  const setup: ReencryptionSetup = {
     options: LIMITS,
     takesValues: () => true,
     keys: { ...noKeys, olderKeys: ["k1"], reseal: () => (users === old ? current : null) },
-    runtime: { monotonicMs: () => 0, wallMs: () => 0, defer: () => undefined },
+    runtime: { monotonicMs: () => 0, wallMs: () => 0, defer: () => undefined, fatal: assert.fail },
     storage: {
-      excess: () => ({ removedRevision: 0 }),
-      reader: { users: () => users, scan: async () => ({ type: "page", rows: [], more: false }) },
+      stats: () => ({ logBytes: 1, stateBytes: 1 }),
+      excess: () => ({ removedRevision: toRevision(0) }),
+      reader: { users: () => users, scan: async () => ({ type: "page", ...page }) },
     },
-  } as unknown as ReplicaSetup;
+  };
   const sealingKey = { id: "k2", fingerprint: "f" };
   const reencryption = { ...DONE, next: new Uint8Array(0) };
   const settings = { featureVersion: 1, sealingKey, reencryption, usersVersion: 1 };

@@ -70,8 +70,21 @@ export interface ReencryptionCore {
   archivedIndex?(): number | undefined;
 }
 
+type Storage = ReplicaSetup["storage"];
+
+/** The parts of a replica's setup that re-encryption uses. */
+export interface ReencryptionSetup
+  extends Pick<ReplicaSetup, "keys" | "otherShards" | "takesValues"> {
+  readonly options: Limits;
+  readonly runtime: Pick<ReplicaSetup["runtime"], "monotonicMs" | "wallMs" | "defer" | "fatal">;
+  readonly storage: Pick<Storage, "stats"> & {
+    excess(): Pick<ReturnType<Storage["excess"]>, "removedRevision">;
+    readonly reader: Pick<Storage["reader"], "users" | "scan">;
+  };
+}
+
 export class KeyRetirement {
-  readonly #setup: ReplicaSetup;
+  readonly #setup: ReencryptionSetup;
   readonly #core: ReencryptionCore;
   #isBusy = false;
   /** The earliest start of the next re-encryption step, in monotonic ms. */
@@ -82,7 +95,7 @@ export class KeyRetirement {
   /** The log index and size of each re-encryption command that still has to be backed up. */
   #unarchived: { readonly after: number; readonly bytes: number }[] = [];
 
-  constructor(setup: ReplicaSetup, core: ReencryptionCore) {
+  constructor(setup: ReencryptionSetup, core: ReencryptionCore) {
     this.#setup = setup;
     this.#core = core;
   }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes } from "../../../testing/mvcc/state.ts";
-import type { Command } from "../../kv/index.ts";
-import type { PrefixUsage, ReplicaPort } from "../../replica/index.ts";
+import { type Command, type KvRecord, toRevision } from "../../kv/index.ts";
+import type { PrefixUsage } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import { type Proposal, Quotas } from "./quotas.ts";
 
@@ -19,6 +19,11 @@ function lone(key: string, value: string): Command {
   };
 }
 
+function recordOf(value: Uint8Array): KvRecord {
+  const revision = toRevision(1);
+  return { value, createRevision: revision, modRevision: revision, version: 1, lease: 0n };
+}
+
 /** Creates quotas over a fake store that holds `values` and reports the given usage. */
 function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage[]) {
   const meter = { countUsage: () => undefined, usage, isLive: true, refresh: async () => {} };
@@ -28,10 +33,11 @@ function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage
       // Return one record per call, as the store does for large values.
       records: keys.slice(0, 1).map((key) => {
         const value = values[Buffer.from(key).toString()];
-        return value === undefined ? undefined : { value: bytes(value) };
+        return value === undefined ? undefined : recordOf(bytes(value));
       }),
+      revision: 1,
     }),
-  } as unknown as ReplicaPort;
+  };
   const hold = (command: Proposal) => quotas.hold(reader, command, caller);
   return { quotas, hold, meter };
 }
@@ -110,10 +116,10 @@ test("the quota check for a batch reads from each shard only once, even if the k
   const getMany = async (keys: readonly Uint8Array[]) => {
     reads += 1;
     const end = keys.findIndex((key) => key[0] !== keys[0]?.[0]);
-    return { records: keys.slice(0, end < 0 ? undefined : end).map((value) => ({ value })) };
+    return { records: keys.slice(0, end < 0 ? undefined : end).map(recordOf), revision: 1 };
   };
   const operations = Array.from({ length: 100 }, (_, at) => put(`${at % 2}/${at}`, ""));
-  await quotas.hold({ getMany } as unknown as ReplicaPort, { type: "batch", operations }, caller);
+  await quotas.hold({ getMany }, { type: "batch", operations }, caller);
   assert.equal(reads, 2);
 });
 
