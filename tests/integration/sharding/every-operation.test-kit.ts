@@ -154,6 +154,9 @@ export const onTwoShards: Operations = {
     }),
 };
 
+/** Each shard's last membership change. Sites run together, but Raft allows only one at a time. */
+const memberChanges = new Map<number, Promise<unknown>>();
+
 /** These need only the shard of `own`. */
 export const withoutOrder: Operations = {
   "stale get": ({ client, own }) => client.http(`GET /v1/kv/${own}k?consistency=stale`),
@@ -175,7 +178,11 @@ export const withoutOrder: Operations = {
   ),
   "change a member of a shard": async ({ client, shard }) => {
     const [{ id, clientAddress }] = (await client.http(`GET /v1/cluster?shard=${shard}`)).members;
-    await client.http(`PATCH /v1/cluster/members/${id}?shard=${shard}`, { clientAddress });
+    const change = () =>
+      client.http(`PATCH /v1/cluster/members/${id}?shard=${shard}`, { clientAddress });
+    const result = (memberChanges.get(shard) ?? Promise.resolve()).then(change, change);
+    memberChanges.set(shard, result);
+    await result;
   },
 };
 
