@@ -20,7 +20,7 @@ import {
   type TestNode,
 } from "../../testing/api/methods.ts";
 import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
-import { namespaceOf } from "../service/namespace/namespace.ts";
+import { leaseBlockOf } from "../service/namespace/namespace.ts";
 
 const NAMESPACE = "tenant/";
 const readWrite = [{ prefix: "", verbs: ["read", "write"] }] as const;
@@ -206,6 +206,16 @@ function comparable(outcome: string): string {
   return withoutProgress.replaceAll(/"(remainingMs|requestId|instance)":[^,}]+/g, "");
 }
 
+/** Adds a user in a namespace, so that its clients may choose lease IDs. */
+function addUser(node: TestNode, name: string, namespace: string) {
+  return new Client(node, node.bearer()).send(`PUT /v1/users/${name}`, { roles: [], namespace });
+}
+
+async function addUsers(node: TestNode): Promise<void> {
+  for (const name of ["tenant", "tenant.", "tenant0", "victim"])
+    assert.equal((await addUser(node, name, `${name}/`)).status, 200);
+}
+
 /** Surrounds the tenant with other clients' keys and leases. Returns a function that reads them. */
 async function addNeighbors(node: TestNode): Promise<() => Promise<unknown>> {
   const admin = new Client(node, node.bearer());
@@ -241,6 +251,7 @@ describe("a namespace is the whole store", () => {
 
   before(async () => {
     const [shared, single] = [nodes.use(await startApis()), nodes.use(await startApis())];
+    for (const node of [shared, single]) await addUsers(node);
     readNeighbors = await addNeighbors(shared);
     neighborsData = await readNeighbors();
     tenant = Client.in(shared, NAMESPACE);
@@ -337,6 +348,7 @@ test("another client's lease doesn't exist in a namespace, under any ID", async 
   await using node = await startApis();
   const [admin, victim] = [new Client(node, node.bearer()), Client.in(node, "victim/")];
   const attacker = Client.in(node, NAMESPACE);
+  await addUsers(node);
   await victim.seed("secret");
   for (const one of [admin, victim]) await one.send("POST /v1/leases", { ttlMs: 60_000 });
   await admin.send("POST /v1/leases", { id: "7", ttlMs: 60_000 });
@@ -345,7 +357,7 @@ test("another client's lease doesn't exist in a namespace, under any ID", async 
     .map(Object.values)
     .map(([id]: string[]) => id);
   assert.equal(stored.length, 5);
-  const block = namespaceOf({ subject: "", issuer: "", namespace: NAMESPACE })?.leaseBlock ?? 0n;
+  const block = leaseBlockOf(NAMESPACE);
   for (const id of [...stored, `${block + 7n}`]) {
     const path = `/v1/leases/${id}`;
     const requests = [`GET ${path}`, `DELETE ${path}`, `POST ${path}/renew`];
@@ -363,6 +375,34 @@ test("another client's lease doesn't exist in a namespace, under any ID", async 
   await victim.send("PUT /v1/kv/short?ttl=60000", "x");
   const [{ lease }] = (await victim.send("GET /v1/kv?prefix=short")).items;
   assert.deepEqual((await victim.send(`GET /v1/leases/${lease}`)).keys, [{ key: "short" }]);
+});
+
+/** Returns two namespaces whose names hash to the same block of lease IDs. */
+function findCollision(): readonly [string, string] {
+  const names = new Map<bigint, string>();
+  for (let at = 0; ; at += 1) {
+    const block = leaseBlockOf(`n${at}/`);
+    const other = names.get(block);
+    if (other !== undefined) return [other, `n${at}/`];
+    names.set(block, `n${at}/`);
+  }
+}
+
+test("of two namespaces with the same block of lease IDs, only the first can use it", async () => {
+  await using node = await startApis();
+  const [first, second] = findCollision();
+  const [victim, attacker] = [Client.in(node, first), Client.in(node, second)];
+  const grant = async (client: Client, id?: string) =>
+    (await client.send("POST /v1/leases", { id, ttlMs: 60_000 })).code ?? "OK";
+  assert.equal(await grant(attacker, "7"), "INVALID_PARAMETER");
+  await addUser(node, "victim", first);
+  assert.equal((await addUser(node, "attacker", second)).code, "INVALID_BODY");
+  assert.equal(await grant(attacker, "7"), "INVALID_PARAMETER");
+  assert.equal(await grant(victim, "7"), "OK");
+  assert.equal(await grant(attacker, "7"), "INVALID_PARAMETER");
+  assert.equal((await attacker.send("DELETE /v1/leases/7")).code, "LEASE_NOT_FOUND");
+  assert.deepEqual(await attacker.dump(), [[], []]);
+  assert.equal(await grant(attacker), "OK");
 });
 
 test("watches in and outside a namespace each get their own form of a shared event", async () => {

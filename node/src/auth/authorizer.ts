@@ -4,7 +4,7 @@
  */
 
 import type { ErrorCode, Verb } from "@kvcluster/protocol";
-import type { Authorizer, KeyRange, Permission } from "../service/index.ts";
+import type { Authorizer, Directory, KeyRange, Permission } from "../service/index.ts";
 import { ApiError, rangeToJson } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
@@ -91,8 +91,21 @@ function findMissing(identity: VerifiedIdentity, permission: Permission): string
 
 /** Makes a client try another node while this one doesn't know the users. */
 function requireUsers({ rules }: Verifier): void {
-  if (rules.users === undefined)
-    throw new ApiError("STARTING", "this node hasn't loaded the users");
+  if (rules.users === undefined) throw usersNotLoaded();
+}
+
+function usersNotLoaded(): ApiError {
+  return new ApiError("STARTING", "this node hasn't loaded the users");
+}
+
+function accessOf(identity: VerifiedIdentity, { renewals }: Verifier) {
+  const { login, grants } = identity;
+  const notAfterMs = login === undefined ? identity.notAfterMs : renewals.notAfterMs(login);
+  const relative = grants.map((one) => relativeRange(one, identity.namespace));
+  const ranges = relative
+    .filter((one) => !isPrefixGrant(one))
+    .map((one) => ({ ...rangeToJson(one), verbs: [...one.verbs] }));
+  return { notAfterMs, grants: relative.filter(isPrefixGrant).map(toGrant), ranges };
 }
 
 /** Authorizes with `verifier`; rejections are reported to `failures`. */
@@ -103,6 +116,8 @@ export function createTokenAuthorizer(options: {
   readonly nowMs: () => number;
 }): Authorizer<VerifiedIdentity> {
   const { verifier, failures, nowMs } = options;
+  let users: Directory["users"] = [];
+  let isRecovering: (() => boolean) | undefined;
   const forbid = (identity: VerifiedIdentity, verb: Verb, missing: string): never => {
     // The error names the key, but the log doesn't: keys may be confidential.
     const detail = identity.conflict ?? `needs "${verb}"`;
@@ -112,6 +127,8 @@ export function createTokenAuthorizer(options: {
   const fail = (failure: AuthFailure): never => {
     if (failure.reason === "passwordRemoved") requireUsers(verifier);
     failures.record(failure);
+    const isUnknown = failure.reason === "passwordRemoved" || failure.reason === "loginFailed";
+    if (isUnknown && isRecovering?.()) throw usersNotLoaded();
     throw toApiError(failure);
   };
   const accept = (outcome: VerifiedIdentity | AuthFailure): VerifiedIdentity =>
@@ -134,11 +151,10 @@ export function createTokenAuthorizer(options: {
     version: () => verifier.rules,
     hasVerb: ({ grants }, verb) => grants.some(({ verbs }) => verb === null || verbs.has(verb)),
     hasUser: (name) => verifier.rules.users?.get(name) !== undefined,
-    setUsers: (directory) =>
-      verifier.setRules({
-        ...verifier.rules,
-        users: directory === null ? undefined : new Users(directory),
-      }),
+    setUsers(directory, recovers) {
+      [users, isRecovering] = [directory?.users ?? [], recovers];
+      verifier.setRules({ ...verifier.rules, users: directory ? new Users(directory) : undefined });
+    },
     rangesOf: ({ grants }, verb) => grants.filter(({ verbs }) => verbs.has(verb)),
     authorizeVerb(identity, verb) {
       if (verb === "admin") this.authorize(identity, [{ verb, ranges: [] }]);
@@ -155,17 +171,12 @@ export function createTokenAuthorizer(options: {
     allows: (identity, permission) => findMissing(identity, permission) === null,
     rules: (filter) => effectiveRules(verifier.rules, filter),
     tenants: () => findTenants(principalsOf(verifier.rules)),
+    namespaces: () =>
+      [...users, ...verifier.rules.policies.policies].flatMap(({ namespace }) => namespace ?? []),
     tenantOf: tenantPrefixOf,
     accessOf(identity) {
-      const { login, grants } = identity;
-      const notAfterMs =
-        login === undefined ? identity.notAfterMs : verifier.renewals.notAfterMs(login);
-      if (grants.length === 0) forbid(identity, "read", "grants nothing");
-      const relative = grants.map((one) => relativeRange(one, identity.namespace));
-      const ranges = relative
-        .filter((one) => !isPrefixGrant(one))
-        .map((one) => ({ ...rangeToJson(one), verbs: [...one.verbs] }));
-      return { notAfterMs, grants: relative.filter(isPrefixGrant).map(toGrant), ranges };
+      if (identity.grants.length === 0) forbid(identity, "read", "grants nothing");
+      return accessOf(identity, verifier);
     },
   };
 }

@@ -10,6 +10,7 @@
  * No decision depends on a call's connection, because a proxy puts many clients' calls on one.
  */
 import type { Socket } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../config/index.ts";
 import { ApiError } from "./api-error.ts";
@@ -24,6 +25,7 @@ import type { MemoryBudget, MemoryKind } from "./limits/memory-budget.ts";
 import type { Waits } from "./limits/rate.ts";
 import { onBehalfOf } from "./limits/scheduler.ts";
 import { VerificationQueue } from "./limits/verification-queue.ts";
+import type { UserSync } from "./users/user-sync.ts";
 
 /**
  * Who may call a method. Others are rejected before the body is read.
@@ -78,6 +80,7 @@ export interface AdmissionOptions {
   readonly queue: FairQueue;
   readonly memory: MemoryBudget;
   readonly audit: Audit | null;
+  readonly userSync: UserSync;
 }
 
 /** The admission rules for a request that matches no method. */
@@ -94,6 +97,7 @@ export const LOGIN_BYTES_MAX = 4096;
 /** Maximum unfinished calls whose tokens grant no permissions, including abandoned calls. */
 export const CALLS_WITHOUT_OWNER_MAX = 256;
 
+const VERBS: readonly Verb[] = ["read", "write", "admin"];
 const NO_PERMISSIONS: readonly Permission[] = [];
 /** HTTP statuses that count as rejecting a request, such as for bad syntax, auth or limits. */
 const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 408, 413, 415, 429, 431]);
@@ -263,10 +267,37 @@ export class AdmittedCall {
 
   /**
    * Returns the caller for a request to the service, with its current permissions.
-   * @throws ApiError TOKEN_EXPIRED, TOKEN_INVALID or FORBIDDEN if the call must end
+   * @throws ApiError TOKEN_EXPIRED, TOKEN_INVALID, FORBIDDEN or STALENESS_EXCEEDED if it must end
    */
   caller(deadlineMs: number): Caller {
-    return { identity: this.identify(), peer: this.#source.peer, deadlineMs, call: this };
+    const identity = this.identify();
+    const caller = { identity, peer: this.#source.peer, deadlineMs, call: this };
+    const { userSync } = this.#shared;
+    if (identity?.user === undefined || userSync.isValid) return caller;
+    // This node's data may be current even so, and would reach a removed user without end.
+    if (userSync.isCutOff) {
+      const why = "this node is cut off from shard 0, which stores the users";
+      throw new ApiError("STALENESS_EXCEEDED", `${why}. Reconnect to another node`);
+    }
+    return { ...caller, confirmUser: this.#confirmationOf(identity) };
+  }
+
+  /** Returns a function that loads the current users, and fails if a user's grants differ. */
+  #confirmationOf(identity: Identity): Caller["confirmUser"] {
+    const { gate, userSync } = this.#shared;
+    const grantsOf = (one: Identity | null) =>
+      VERBS.map((verb) => gate.rangesOf({ identity: one }, verb));
+    let isConfirmed = false;
+    return async (deadlineMs) => {
+      if (isConfirmed) return;
+      await userSync.current(deadlineMs);
+      const current = this.identify();
+      if (current !== identity && !isDeepStrictEqual(grantsOf(current), grantsOf(identity))) {
+        const why = "this node had missed a change of the user's permissions";
+        throw new ApiError("STALENESS_EXCEEDED", `${why}. Send the request again`);
+      }
+      isConfirmed = true;
+    };
   }
 
   /**

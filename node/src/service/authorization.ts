@@ -99,8 +99,12 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError TOKEN_INVALID if the user or its password has been removed
    */
   resume(identity: I): I;
-  /** Replaces the users and roles. While they're null (unknown), their clients get STARTING. */
-  setUsers(directory: Directory | null): void;
+  /**
+   * Replaces the users and roles. While they're null (unknown), their clients get STARTING.
+   * @param isRecovering whether the node is replaying its log, which may add a user or password.
+   * Until it has finished, a client with an unknown one gets STARTING too.
+   */
+  setUsers(directory: Directory | null, isRecovering?: () => boolean): void;
   /** Returns a value that changes whenever the token keys, policies, users or roles change. */
   version(): unknown;
   /** Whether an identity has `verb` on at least one key; null: any verb. */
@@ -131,6 +135,8 @@ export interface Authorizer<I extends Identity = Identity> {
   rules(filter: RulesFilter): Omit<AccessRules, "quotas">;
   /** Lists the tenants, sorted by prefix. The list changes only when `version` does. */
   tenants(): readonly Tenant[];
+  /** Lists the namespaces of the users, and then those of the policies. */
+  namespaces(): readonly string[];
   /** Returns the prefix to which a client is confined, or null if there is none. */
   tenantOf(identity: I): string | null;
   /** Returns a client's own grants. @throws ApiError FORBIDDEN if there are none */

@@ -57,8 +57,13 @@ test(
       // Kills all nodes and restarts one, which must accept the login token without the others.
       await Promise.all([home.kill(), other.kill(), absent.kill()]);
       home.start();
-      await eventually("the node listens", () => statusAt(home, idle));
-      assert.equal(await statusAt(home, used), 200);
+      // It responds with STARTING until it has read the users from its disk, and never with 401.
+      let status = 503;
+      await eventually("the node has recovered", async () => {
+        status = await statusAt(home, used);
+        return status !== 503;
+      });
+      assert.equal(status, 200);
     });
   },
 );

@@ -16,6 +16,7 @@ import { rejectionOf } from "../kv/writes.ts";
 import { ClientWindows } from "../limits/client-windows.ts";
 import { type Clients, clientKey } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
+import type { LeaseBlocks } from "../namespace/lease-blocks.ts";
 import { CHOSEN_LEASES_END, namespaceOf } from "../namespace/namespace.ts";
 import { KeySet } from "./key-set.ts";
 import { decodeOwner, encodeOwner, isCreatedIn } from "./owner.ts";
@@ -89,6 +90,7 @@ export interface LeasesOptions {
   readonly writer: IdempotentWriter;
   readonly limits: LimitsConfig;
   readonly clients: Clients;
+  readonly blocks: LeaseBlocks;
   readonly memory: MemoryBudget;
   readonly nextSlice: ReadOptions["nextSlice"];
   readonly shards?: ShardAccess | undefined;
@@ -100,6 +102,7 @@ export class Leases {
   readonly #writer: IdempotentWriter;
   readonly #limits: LimitsConfig;
   readonly #clients: Clients;
+  readonly #blocks: LeaseBlocks;
   readonly #memory: MemoryBudget;
   readonly #shards: ShardAccess | undefined;
   readonly #nextSlice: ReadOptions["nextSlice"];
@@ -118,7 +121,9 @@ export class Leases {
     waitingSizeMax: Number.POSITIVE_INFINITY,
   });
 
-  constructor(gate: Gate, { writer, limits, clients, memory, nextSlice, shards }: LeasesOptions) {
+  constructor(gate: Gate, options: LeasesOptions) {
+    const { writer, limits, clients, blocks, memory, nextSlice, shards } = options;
+    this.#blocks = blocks;
     this.#nextSlice = nextSlice;
     this.#shards = shards;
     this.#memory = memory;
@@ -137,16 +142,25 @@ export class Leases {
    * ReplicaError
    */
   async grant(caller: Caller, lease: bigint | null, ttlMs: number): Promise<bigint> {
-    // All namespaces share the larger IDs, so LEASE_EXISTS would reveal another one's lease.
-    if (caller.identity?.namespace !== undefined && (lease ?? 0n) >= CHOSEN_LEASES_END) {
-      const remedy = "choose a smaller one, or let the store choose";
-      throw new ApiError(
-        "INVALID_PARAMETER",
-        `a lease ID in a namespace must be below 2^32: ${remedy}`,
-      );
-    }
+    const namespace = caller.identity?.namespace;
+    if (namespace !== undefined && lease !== null) this.#checkChosen(namespace, lease);
     const id = lease === null ? newId() : swapLease(caller, lease);
     return swapLease(caller, await this.#grantWithinLimit(caller, id, ttlMs));
+  }
+
+  /** Rejects an ID that another namespace could use, so that neither can block the other. */
+  #checkChosen(namespace: string, lease: bigint): void {
+    if (lease >= CHOSEN_LEASES_END) {
+      const why = "a lease ID in a namespace must be below 2^32";
+      throw new ApiError(
+        "INVALID_PARAMETER",
+        `${why}: choose a smaller one, or let the store choose`,
+      );
+    }
+    if (this.#blocks.ownerFor(namespace) === namespace) return;
+    const why = "this namespace has no lease IDs of its own";
+    const remedy = "let the store choose the ID, or have an administrator give it a user";
+    throw new ApiError("INVALID_PARAMETER", `${why}: ${remedy}`);
   }
 
   async #grantWithinLimit(caller: Caller, id: bigint, ttlMs: number): Promise<bigint> {

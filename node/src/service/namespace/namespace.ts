@@ -30,12 +30,19 @@ export function namespaceOf(identity: Identity | null): Namespace | null {
   return namespace;
 }
 
+/** Returns the start of a namespace's lease IDs. It isn't unique: see `LeaseBlocks`. */
+export function leaseBlockOf(name: string): bigint {
+  const number = hash("sha256", name, "buffer").readUInt32BE() >>> 2;
+  // The block is above all generated IDs, and below 2^63, as comparisons of leases are signed.
+  return (BigInt(number) | (1n << 30n)) * CHOSEN_LEASES_END;
+}
+
 /** Translates between a client's view and the store. The `to` methods lead to the store. */
 export class Namespace {
   readonly prefix: Uint8Array;
   /** Identifies the namespace in the leases that its clients create. */
   readonly id: string;
-  /** The namespace has its own block of stored lease IDs, which begins after this one. */
+  /** The lease IDs that its clients choose are stored in a block that begins after this one. */
   readonly leaseBlock: bigint;
   /** The first possible key. The prefix itself would be the empty key, which no store has. */
   readonly #first: Uint8Array;
@@ -45,10 +52,8 @@ export class Namespace {
     this.prefix = new TextEncoder().encode(name);
     this.#first = nextKey(this.prefix);
     this.#end = prefixEnd(this.prefix);
-    const digest = hash("sha256", name, "buffer");
-    this.id = digest.toString("base64url", 0, 18);
-    // The block is above all generated IDs, and below 2^63, as comparisons of leases are signed.
-    this.leaseBlock = (BigInt(digest.readUInt32BE() >>> 2) | (1n << 30n)) * CHOSEN_LEASES_END;
+    this.id = hash("sha256", name, "buffer").toString("base64url", 0, 18);
+    this.leaseBlock = leaseBlockOf(name);
   }
 
   /** Prepends the prefix to any bytes. */

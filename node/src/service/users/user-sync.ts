@@ -2,12 +2,17 @@
  * Keeps this node's copy of the users and roles current, so that authentication needs no leader.
  * Shard 0 stores them, and its nodes follow their replica. Nodes of other shards poll shard 0.
  * A node that has made a change also makes all others load it, before it responds.
+ *
+ * A copy is valid for `COPY_VALID_MS` from when shard 0 confirmed it, like a lease. A change that
+ * can't reach a node waits for that long. So a valid copy has every acknowledged change.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { USERS_SEALING_NAME } from "../../kv/index.ts";
-import { type NodeService, tolerate } from "../../replica/index.ts";
+import { type NodeService, ReplicaError, tolerate } from "../../replica/index.ts";
 import { usersTag } from "../../shards/index.ts";
 import { type MemberQueries, noParameters, type Query } from "../admin/member-queries.ts";
 import { requireServing } from "../admin/port.ts";
+import { ApiError } from "../api-error.ts";
 import type { Authorizer } from "../authorization.ts";
 import type { ShardAccess } from "../gate.ts";
 import type { ClientsOptions } from "../limits/clients.ts";
@@ -18,6 +23,12 @@ import { type Directory, decodeDirectory, EMPTY_DIRECTORY } from "./directory.ts
 const POLL_MS = { loaded: 1000, unloaded: 100 } as const;
 /** How long a node waits for another one to load or send the users. */
 const TIMEOUT_MS = 2000;
+/** How long a copy stays valid. Polls and health checks confirm it at least twice as often. */
+export const COPY_VALID_MS = 2000;
+/** A change waits longer than a copy is valid, because the nodes' clocks run at different rates. */
+const EXPIRY_MS = 1.1 * COPY_VALID_MS;
+/** Shard 0, as a set of shards. */
+const HOME = 1;
 
 const NOTHING = new Uint8Array(0);
 
@@ -40,6 +51,8 @@ export class UserSync {
   readonly #options: UserSyncOptions;
   readonly #reload: Query<null, null>;
   #copy: UsersCopy | null = null;
+  /** When this node sent the last request that shard 0 has responded to. Unused on shard 0. */
+  #confirmedAtMs = Number.NEGATIVE_INFINITY;
   #isUnreadable = false;
   #isStopped = false;
   #timer: NodeJS.Timeout | undefined;
@@ -68,6 +81,20 @@ export class UserSync {
     return this.#copy === null && this.#remote()?.shards[0]?.isDown === false;
   }
 
+  /** Whether this node's copy is known to have every acknowledged change. */
+  get isValid(): boolean {
+    if (this.#remote() !== null) return performance.now() - this.#confirmedAtMs < COPY_VALID_MS;
+    const replica = this.#options.node.replica();
+    if (replica === null || (replica.stalenessMs() ?? COPY_VALID_MS) >= COPY_VALID_MS) return false;
+    return (replica.position().state.settings.usersVersion ?? 0) === this.#copy?.version;
+  }
+
+  /** Whether other nodes reach shard 0 and this one doesn't, so that it may miss changes. */
+  get isCutOff(): boolean {
+    const topology = this.#options.shards?.current()?.topology;
+    return topology?.isSharded === true && topology.findCutOff(HOME) !== undefined;
+  }
+
   start(): void {
     void this.#poll();
   }
@@ -86,35 +113,50 @@ export class UserSync {
       await replica.readBarrier(deadlineMs);
       return this.#readLocal(replica);
     }
-    const known = this.#copy;
+    const [known, askedAtMs] = [this.#copy, performance.now()];
     const deadline = remote.deadline(deadlineMs);
     const { version, sealed } = await remote.home.call("users", known?.tag ?? NOTHING, deadline);
     const copy = this.#open(version, sealed, known);
     // A response can be older than a concurrent one. Otherwise, a lower version is from a recovery.
     if (this.#copy === known || version > (this.#copy?.version ?? 0)) this.#adopt(copy);
+    this.#confirmedAtMs = Math.max(this.#confirmedAtMs, askedAtMs);
     return copy;
   }
 
-  /** Makes all nodes load a change. It gives up on those that don't respond in time. */
+  /**
+   * Waits until each node has loaded a committed change, or its copy has expired.
+   * @throws ApiError OUTCOME_UNKNOWN if that takes longer than the deadline
+   */
   async announce(deadlineMs: number): Promise<void> {
-    const timeoutMs = Math.min(deadlineMs, TIMEOUT_MS);
+    const expiresAtMs = performance.now() + EXPIRY_MS;
+    const timeoutMs = Math.min(Math.ceil(deadlineMs / 2), TIMEOUT_MS);
     const topology = this.#options.shards?.current()?.topology;
     const others = topology?.shards
       .filter((shard) => shard !== topology.own)
       .map((shard) => shard.call("reloadUsers", null, topology.deadline(timeoutMs)));
-    await Promise.allSettled([this.#reloadShard(timeoutMs), ...(others ?? [])]);
+    if (await allSucceed([this.#reloadShard(timeoutMs), ...(others ?? [])])) return;
+    if (deadlineMs < EXPIRY_MS) {
+      const why = "the change is stored, but a node that doesn't respond may not enforce it yet";
+      const remedy = `repeat it with a timeout of more than ${Math.ceil(EXPIRY_MS / 1000)} s`;
+      throw new ApiError("OUTCOME_UNKNOWN", `${why}: ${remedy}`, { outcome: "unknown" });
+    }
+    await sleep(Math.max(0, expiresAtMs - performance.now()));
   }
 
+  /** Makes all members of this node's shard load the users. @throws if one of them doesn't */
   async #reloadShard(timeoutMs: number): Promise<null> {
     const { node } = this.#options;
-    const members = node.replica()?.status().raft.configuration.members ?? [];
-    const others = members.filter(({ name }) => name !== node.name);
-    // Ignore a member that fails: it gets the change from its log or its next poll.
-    await Promise.allSettled([
-      this.current(timeoutMs),
-      ...others.map(({ id }) => this.#reload(id, null, timeoutMs)),
-    ]);
-    return null;
+    const endsAtMs = performance.now() + timeoutMs;
+    const replica = requireServing(node, node.replica());
+    // Pass a read barrier first, or the list may lack a new member.
+    await replica.readBarrier(timeoutMs);
+    const leftMs = Math.max(1, Math.floor(endsAtMs - performance.now()));
+    const { members } = replica.status().raft.configuration;
+    const reloads = members
+      .filter(({ name }) => name !== node.name)
+      .map(({ id }) => this.#reload(id, null, leftMs));
+    if (await allSucceed([this.current(leftMs), ...reloads])) return null;
+    throw new ReplicaError("DEADLINE_EXCEEDED", "a member hasn't loaded the users");
   }
 
   async #poll(): Promise<void> {
@@ -173,6 +215,12 @@ export class UserSync {
     this.#copy = copy;
     if (copy !== null) this.#isUnreadable = false;
     if (copy?.directory === before?.directory) return;
-    this.#options.authorizer.setUsers(copy?.directory ?? null);
+    const { authorizer, node } = this.#options;
+    const isRecovering = () => this.#remote() === null && !!node.replica()?.status().isRecovering;
+    authorizer.setUsers(copy?.directory ?? null, isRecovering);
   }
+}
+
+async function allSucceed(calls: readonly Promise<unknown>[]): Promise<boolean> {
+  return (await Promise.allSettled(calls)).every(({ status }) => status === "fulfilled");
 }

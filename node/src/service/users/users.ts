@@ -58,23 +58,28 @@ export class Users {
   /** Returns all users and roles, for an administrator. @throws ApiError, ReplicaError */
   async all(caller: Caller): Promise<Directory> {
     this.#gate.check(caller, ADMIN_PERMISSIONS);
-    return (await this.#sync.current(caller.deadlineMs)).directory;
+    return await this.#current(caller);
   }
 
   /** Returns a user, for an administrator or that user. @throws ApiError, ReplicaError */
   async user(caller: Caller, name: string): Promise<StoredUser> {
     if (caller.identity?.user !== name) this.#gate.check(caller, ADMIN_PERMISSIONS);
-    return getUser((await this.#sync.current(caller.deadlineMs)).directory, name);
+    return getUser(await this.#current(caller), name);
   }
 
   /** Returns a role, for an administrator or a user who has it. @throws ApiError, ReplicaError */
   async role(caller: Caller, name: string): Promise<StoredRole> {
     const user = caller.identity?.user;
     if (user === undefined) return getRole(await this.all(caller), name);
-    const { directory } = await this.#sync.current(caller.deadlineMs);
+    const directory = await this.#current(caller);
     const isOwn = findUser(directory, user)?.roles.includes(name) === true;
     if (!isOwn) this.#gate.check(caller, ADMIN_PERMISSIONS);
     return getRole(directory, name);
+  }
+
+  async #current({ confirmUser, deadlineMs }: Caller): Promise<Directory> {
+    await confirmUser?.(deadlineMs);
+    return (await this.#sync.current(deadlineMs)).directory;
   }
 
   /** Hashes a new password for an administrator. @throws ApiError */
@@ -84,17 +89,19 @@ export class Users {
   }
 
   /**
-   * Makes a change, and returns its result once all reachable nodes enforce it.
+   * Makes a change, and returns its result once all nodes enforce it.
    * @throws ApiError FORBIDDEN, TOO_MANY_USERS, what `edit` throws, or as a write
    */
   async change(caller: Caller, { edit, ...entry }: UsersChange): Promise<Directory> {
     const replica = this.#gate.authorizeUsers(caller);
     const endsAtMs = performance.now() + caller.deadlineMs;
     const leftMs = (): number => Math.max(1, Math.floor(endsAtMs - performance.now()));
+    await caller.confirmUser?.(leftMs());
     const store = () => this.#store(replica, edit, leftMs);
     const act = () => this.#changes.run(caller.identity, leftMs(), store);
-    const { directory, isChanged } = await this.#gate.recordDelegated(caller, { entry, act });
-    if (isChanged) await this.#sync.announce(Math.ceil(leftMs() / 2));
+    const directory = await this.#gate.recordDelegated(caller, { entry, act });
+    // Announce it even if nothing has changed, as an earlier attempt may have made the change.
+    await this.#sync.announce(leftMs());
     return directory;
   }
 
@@ -102,13 +109,12 @@ export class Users {
     do {
       const { version, directory: before } = await this.#sync.current(leftMs());
       const edited = edit(before);
-      if (Buffer.compare(encodeDirectory(edited), encodeDirectory(before)) === 0)
-        return { directory: before, isChanged: false };
+      if (Buffer.compare(encodeDirectory(edited), encodeDirectory(before)) === 0) return before;
       const directory = { ...edited, revision: before.revision + 1 };
       const sealed = this.#sealer.seal(USERS_SEALING_NAME, encodeDirectory(directory));
       const command = { type: "setUsers", version, sealed, isResealed: false } as const;
       const result = await replica.propose(command, leftMs());
-      if (result.type !== "failed") return { directory, isChanged: true };
+      if (result.type !== "failed") return directory;
       if (result.code !== "CONFLICT") throw rejectionOf(result.code, result.revision);
     } while (leftMs() > 1);
     throw new ApiError("DEADLINE_EXCEEDED", "other clients kept changing the users and roles");

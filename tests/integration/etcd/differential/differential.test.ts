@@ -327,7 +327,11 @@ test(
   `so do ${SHARDED_REQUESTS} in a namespace with a noisy neighbor`,
   { timeout: 7_200_000 },
   onCluster(
-    async ({ nodes, secrets }, t) => {
+    async (cluster, t) => {
+      const { nodes, secrets } = cluster;
+      // Only the namespace of a user or a policy can choose lease IDs.
+      for (const name of ["tenant", "tenant0"])
+        await cluster.client().admin.putUser(name, { roles: [], namespace: `${name}/` });
       const secret = await readSecret(secrets.tokenSecret);
       const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
       const tokenIn = (namespace: string): string =>

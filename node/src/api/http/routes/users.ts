@@ -103,6 +103,7 @@ async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): 
     about: { user: name, ...fields, passwords: passwords?.length },
     edit: (before) => {
       const current = ifUnchanged ? getUser(before, name) : findUser(before, name);
+      if (fields.namespace) checkLeaseBlock(service, fields.namespace);
       const passwordHashes = hashesOf(body, current?.passwordHashes ?? []);
       const ignoresPasswords = current?.ignoresPasswords === true && passwordHashes.length === 0;
       const user = { name, ...fields, passwordHashes, ignoresPasswords };
@@ -128,6 +129,13 @@ async function putRole(call: Call<object, RoleRequest>): Promise<Response> {
     edit: (before) => withRole(before, { name, permissions, managedBy: body.managedBy }),
   });
   return jsonResponse(describeRole(getRole(directory, name)));
+}
+
+function checkLeaseBlock({ leaseBlocks }: Call["service"], namespace: string): void {
+  const owner = leaseBlocks.ownerFor(namespace) ?? namespace;
+  if (owner === namespace) return;
+  const why = `this namespace would share its lease IDs with ${JSON.stringify(owner)}`;
+  throw new ApiError("INVALID_BODY", `${why}: choose another name`);
 }
 
 export const userRoutes: readonly Route[] = [
