@@ -577,7 +577,8 @@ const serverErrors = {
     meaning:
       "This node hasn't caught up with the cluster. Its data is older than maxStaleness, too " +
       "old for a watch or, after a restart, possibly older than what it served before. For a " +
-      "stale backup, its log has entries that it can't apply without a leader.",
+      "stale backup, its log has entries that it can't apply without a leader. For a user, its " +
+      "copy of the users and roles may be outdated.",
     action: "Use another node, or raise maxStaleness. For a backup, use kv snapshot salvage.",
   },
   DEADLINE_EXCEEDED: {
