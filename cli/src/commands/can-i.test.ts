@@ -45,7 +45,7 @@ test("kv can-i shows administrators which policy applies to another identity", a
   const as = ["--for", "shop:web", "--for", "groups=a", "--for", "groups=b"];
   const yes = await kv(["can-i", "write", "app/x", ...as], { env });
   assert.equal(yes.out, "yes: policy shop grants read, write on keys that begin with app/\n");
-  const claims = '{"sub":["shop:web"],"groups":["a","b"]}';
+  const claims = '{"sub":"shop:web","groups":["a","b"]}';
   assert.deepEqual(asked, [`/v1/access/rules?verb=write&key=app/x&as=${claims}`]);
 });
 

@@ -23,13 +23,14 @@ interface CanIFlags {
 
 /** Parses claims given as `name=value` or as a bare subject. A repeated claim becomes a list. */
 function claimsOf(words: readonly string[]): Claims {
-  const claims = new Map<string, string[]>();
+  const claims = new Map<string, string | string[]>();
   for (const word of words) {
     const at = word.indexOf("=");
     const [name, value] = at === -1 ? ["sub", word] : [word.slice(0, at), word.slice(at + 1)];
     if (name === "" || value === "")
       throw new UsageError(`--for must be a subject or name=value, got "${word}"`);
-    claims.set(name, [...(claims.get(name) ?? []), value]);
+    const before = claims.get(name);
+    claims.set(name, before === undefined ? value : [before, value].flat());
   }
   return Object.fromEntries(claims);
 }
