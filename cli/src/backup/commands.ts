@@ -60,7 +60,11 @@ export function addUndoCommand(program: Command, streams: CliStreams): void {
   const command = program
     .command("undo <kind> [name]")
     .description("bring a deleted namespace, kind or object back into a running Kubernetes")
-    .option("--prefix <prefix>", "the API server's --etcd-prefix", "/registry/")
+    .option(
+      "--prefix <prefix>",
+      "the API server's --etcd-prefix, or its tenant's prefix",
+      "/registry/",
+    )
     .option("-n, --namespace <name>", 'the namespace of the objects (default: "default")')
     .option("--to <point>", "a revision, a time, or an age (default: before the last deletion)")
     .option("--dry-run", "only show the plan")

@@ -67,11 +67,23 @@ export async function undo(
   for (const name of ["prefix", "scratch"] as const) assertNamed(`--${name}`, flags[name]);
   for (const name of ["to", "from"] as const) parsePoint(flags[name], `--${name}`);
   if (flags.archive !== undefined) archiveUrl(session, [flags.archive]);
-  const prefix = (session.currentPrefix + flags.prefix).replace(/\/?$/, "/");
+  const given = (session.currentPrefix + flags.prefix).replace(/\/?$/, "/");
   await session.withClient(async (client) => {
-    const run = { session, client, prefix, flags };
+    const run = { session, client, prefix: await findPrefix(client, given), flags };
     await confirmAndApply(run, await withSignal(session, (signal) => makePlan(run, named, signal)));
   });
+}
+
+/**
+ * Returns the prefix of the API server's keys. If the given one is a tenant's namespace, the API
+ * server's default prefix follows it. Every Kubernetes cluster has Namespace objects.
+ */
+async function findPrefix(client: KVStoreClient, given: string): Promise<string> {
+  for (const prefix of [given, `${given}/registry/`]) {
+    const first = client.list({ prefix: `${prefix}${NAMESPACES}/`, keysOnly: true, limit: 1 });
+    if ((await Array.fromAsync(first)).length > 0) return prefix;
+  }
+  return given;
 }
 
 async function makePlan(run: Run, named: TargetWords, signal: AbortSignal): Promise<DatedPlan> {
