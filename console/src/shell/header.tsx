@@ -9,10 +9,13 @@ import { openGoTo } from "./go-to.tsx";
 import { offeredPages } from "./pages.ts";
 import { switchTheme } from "./theme.ts";
 
-/** Derives the cluster's name from a node's: `prod` from `prod-0`. `node-1` gives a default. */
+/**
+ * Derives the cluster's name from a node's: `prod` from `prod-0`. The nodes of `make run`, such as
+ * `node-1` and `s1-node-1`, give a default.
+ */
 export function clusterNameOf(nodeName: string | null): string {
   const [, name = ""] = /^(.+)-\d+$/.exec(nodeName ?? "") ?? [];
-  return name === "" || name === "node" ? "KVCluster" : name;
+  return name === "" || /^(s\d+-)?node$/.test(name) ? "KVCluster" : name;
 }
 
 export function Brand(): JSX.Element {

@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { kv } from "../../../cli/testing/cli.ts";
 import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { shareCluster } from "../harness/cluster.test-kit.ts";
 import {
   assertAccessible,
   assertFits,
+  desktop,
   keepShot,
   phone,
   tokenFor,
@@ -96,5 +98,33 @@ test(
     assert.equal(await page.getByRole("table").count(), 0);
     await assertAccessible(page);
     await keepShot(page, "access-own");
+  }),
+);
+
+test(
+  "the console shows users, roles and tenants, on a desktop and on a phone",
+  scenario(async (cluster, t) => {
+    const token = await tokenFor(cluster);
+    const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
+    const env = { KV_ENDPOINTS: address, KV_TOKEN: token };
+    const added = await kv(
+      "users add blue --no-password --namespace /blue/ --all-keys".split(" "),
+      { env },
+    );
+    assert.equal(added.code, 0, added.err);
+    for (const size of [desktop, phone]) {
+      const page = await visit(t, { address, path: PATH, token, size });
+      for (const [title, text] of [
+        ["Users", "user:blue"],
+        ["Roles", "read, write on all keys"],
+        ["Tenants", "/blue/"],
+      ] as const) {
+        const has = page.getByRole("heading", { name: title, exact: true });
+        await page.locator("section", { has }).getByText(text).waitFor();
+      }
+      await assertFits(page);
+      await assertAccessible(page);
+      await keepShot(page, `access-tenants-${size.width}`);
+    }
   }),
 );

@@ -36,6 +36,7 @@ test("the cluster page shows all shards, and the members of one", DEADLINE, asyn
   for (let poll = 0; poll < 3; poll += 1) {
     await page.waitForResponse(/\/v1\/cluster\?/);
     assert.deepEqual(await page.locator(".members .name").allTextContents(), ["s1-node-1"]);
+    assert.equal(await page.locator(".brand").textContent(), "KVCluster");
   }
 
   await store.shard(2).node("s2-node-1").kill();

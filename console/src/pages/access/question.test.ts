@@ -34,6 +34,7 @@ test("the access page's headline summarizes the user's permission query, or with
   assert.equal(sentenceOf("verb=write&key=a", policy), "1 policy allows writing a");
   assert.equal(sentenceOf("verb=read&key=a"), "No policies allow reading a");
   assert.equal(sentenceOf("verb=read&key=a", dead), "No policies allow reading a");
+  assert.equal(sentenceOf(""), "There are no policies: roles and tokens grant access");
   assert.equal(sentenceOf("", policy, dead), "1 policy matches no token");
   assert.equal(sentenceOf("verb=read", policy, policy), "2 policies control access");
 });

@@ -64,7 +64,7 @@ export function summarize(
   }
   const sentence =
     policies.length === 0
-      ? "There are no policies: tokens carry their own grants"
+      ? "There are no policies: roles and tokens grant access"
       : `${count(policies, "controls", "control")} access`;
   return { tone: "ok", sentence };
 }

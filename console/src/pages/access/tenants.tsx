@@ -13,7 +13,7 @@ const columns = [
   ["Size", "bytes", formatBytes],
   ["Requests", "requests", formatCount],
   ["Watches", "watches", formatCount],
-  ["Rejections", "rejections", formatCount],
+  ["Rejected", "rejections", formatCount],
 ] as const;
 
 interface Totals {
@@ -52,8 +52,9 @@ export function Tenants(): JSX.Element | null {
         <thead>
           <tr>
             <th scope="col">Tenant</th>
+            <th scope="col">Prefix</th>
             {columns.map(([title]) => (
-              <th key={title} scope="col">
+              <th key={title} scope="col" class="num">
                 {title}
               </th>
             ))}
@@ -62,9 +63,12 @@ export function Tenants(): JSX.Element | null {
         <tbody>
           {value.tenants.map(({ name, prefix, usage }) => (
             <tr key={prefix}>
-              <td title={prefix}>{name}</td>
+              <td class="name">{name}</td>
+              <td data-l="Prefix">
+                <code>{prefix}</code>
+              </td>
               {columns.map(([title, unit, format]) => (
-                <td key={title} data-l={title}>
+                <td key={title} class="num" data-l={title}>
                   {usage === null ? "–" : format(usage[unit])}
                 </td>
               ))}
