@@ -10,7 +10,7 @@ import { alignColumns } from "./output/table.ts";
 import { escapeControls, toYaml } from "./output/yaml.ts";
 import { normalizePrefix } from "./prefix-argument.ts";
 import { clientOptions, clusterName, type GlobalFlags } from "./settings.ts";
-import { type CliStreams, readAll, write } from "./streams.ts";
+import { type CliStreams, readAll, widthOf, write } from "./streams.ts";
 
 export const outputFormats = ["json", "yaml", "table", "value"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
@@ -166,16 +166,14 @@ export class Session {
       for (const row of rows) await this.printLine(row.join("\t"));
       return;
     }
-    const { columns = Number.POSITIVE_INFINITY } = this.streams.stdout;
-    const [first = "", ...others] = alignColumns([head, ...rows], columns);
+    const [first = "", ...others] = alignColumns([head, ...rows], widthOf(this.streams.stdout));
     await this.printLine(this.paint("bold", first));
     for (const line of others) await this.printLine(line);
   }
 
   /** Prints rows of field names and their values. */
   async printFields(rows: readonly (readonly string[])[]): Promise<void> {
-    const { columns = Number.POSITIVE_INFINITY } = this.streams.stdout;
-    for (const line of alignColumns(rows, columns)) await this.printLine(line);
+    for (const line of alignColumns(rows, widthOf(this.streams.stdout))) await this.printLine(line);
   }
 
   /** Prints bytes unchanged. On a terminal, it makes sure that the prompt starts a new line. */

@@ -66,3 +66,8 @@ export async function* linesOf(stdin: Readable): AsyncGenerator<string, void, vo
   rest += decoder.decode();
   if (rest !== "") yield rest;
 }
+
+/** Returns a stream's width. A pipe has no limit, and neither has a terminal that reports 0. */
+export function widthOf({ columns }: Terminal): number {
+  return columns || Number.POSITIVE_INFINITY;
+}

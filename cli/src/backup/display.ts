@@ -9,6 +9,7 @@ import type {
 import { drawProgress, drawsProgress, withBar } from "../output/progress.ts";
 import { cut } from "../output/table.ts";
 import type { Session } from "../session.ts";
+import { widthOf } from "../streams.ts";
 
 const REDRAW_MS = 200;
 /** Time between two progress lines when the output isn't a terminal. */
@@ -104,7 +105,7 @@ export class StageProgress {
     const amount = unit === "bytes" ? formatBytes(done) : `${done} ${unit}`;
     const bar = { share: total === 0 ? null : done / total, elapsedMs: nowMs - this.#beganMs };
     const text = withBar(done === 0 ? stage : `${stage}: ${amount}`, bar);
-    const width = session.streams.stderr.columns || Number.POSITIVE_INFINITY;
+    const width = widthOf(session.streams.stderr);
     if (isDrawn) await drawProgress(session, cut(text, width - 1));
     else await session.note(session.wantsDocuments ? JSON.stringify(progress) : text);
   }

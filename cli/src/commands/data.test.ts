@@ -158,6 +158,7 @@ test("kv history shows versions back to when the key was created, or to a compac
 test("the progress line shows the remaining time once it can be estimated", () => {
   const at = (share: number | null, elapsedMs: number): string =>
     describeProgress("imported", { keys: 500, share, elapsedMs });
+  assert.equal(describeProgress("read", { keys: 1, share: null, elapsedMs: 0 }), "read 1 key");
   assert.equal(at(null, 60_000), "imported 500 keys");
   assert.equal(at(0.25, 1_000), "█████░░░░░░░░░░░░░░░ 25 %  imported 500 keys");
   assert.match(at(0.25, 30_000), /25 % {2}imported 500 keys, 1 min 30 s left$/);

@@ -1,4 +1,5 @@
 /** `kv shards`: shows where the keys are, and moves them. */
+
 import type {
   KeyBounds,
   KVStoreClient,
@@ -25,6 +26,7 @@ import { drawProgress, drawsProgress, withBar } from "../output/progress.ts";
 import { cut } from "../output/table.ts";
 import { createClient, type Session } from "../session.ts";
 import { assertNamed, parseMs, parseShard } from "../settings.ts";
+import { widthOf } from "../streams.ts";
 
 const POLL_MS = 300;
 /** How long `move` keeps trying while no node responds. */
@@ -254,7 +256,7 @@ class MoveWaiter {
   async #report(step: string, text: string, document: object): Promise<void> {
     const session = this.#session;
     if (drawsProgress(session)) {
-      const width = session.streams.stdout.columns || Number.POSITIVE_INFINITY;
+      const width = widthOf(session.streams.stdout);
       await drawProgress(session, cut(text, width - 1));
     } else if (step !== this.#shownStep) {
       await session.note(session.wantsDocuments ? JSON.stringify(document) : text);

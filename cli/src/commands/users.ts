@@ -46,9 +46,16 @@ export async function add(session: Session, [name = ""]: Words, flags: Flags): P
       throw new ConditionFailedError(`the user ${name} already exists; see kv users rotate`);
     }
     if (permissions.length > 0) await admin.putRole(ownRole(name), { permissions });
-    await admin.putUser(name, user, { create: true });
+    try {
+      await admin.putUser(name, user, { create: true });
+    } catch (error) {
+      if (permissions.length > 0 && isRejection(error))
+        await deleteUnusedRole(admin, ownRole(name));
+      throw error;
+    }
   });
-  if (password !== null) await session.print({ name, password }, password);
+  if (password === null) await session.note(`added ${name}`);
+  else await session.print({ name, password }, password);
   if (roles.length === 0) await session.note(`${name} has no role yet; see kv users grant`);
 }
 
@@ -125,6 +132,11 @@ function update(
 async function warnIfManaged(session: Session, { name, managedBy }: UserInfo): Promise<void> {
   if (managedBy === undefined) return;
   await session.note(`${show(Buffer.from(managedBy))} manages ${name}, and may undo this change`);
+}
+
+/** Reports whether a node rejected a request, so that it certainly had no effect. */
+function isRejection(error: unknown): boolean {
+  return error instanceof KVClientError && error.status !== null && error.status < 500;
 }
 
 async function deleteUnusedRole(admin: ClusterAdmin, role: string): Promise<void> {

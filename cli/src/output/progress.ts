@@ -23,9 +23,13 @@ function durationText(ms: number): string {
   return minutes === 0 ? `${seconds} s` : `${minutes} min ${seconds % 60} s`;
 }
 
+function totalText(verb: string, keys: number): string {
+  return `${verb} ${keys} ${keys === 1 ? "key" : "keys"}`;
+}
+
 /** Formats the progress of a transfer as one line. Pure. */
 export function describeProgress(verb: string, amount: Amount): string {
-  return withBar(`${verb} ${amount.keys} keys`, amount);
+  return withBar(totalText(verb, amount.keys), amount);
 }
 
 /** Puts a bar before the text, and the remaining time after it. Pure. */
@@ -88,15 +92,20 @@ export class Progress {
     }
   }
 
+  /** Removes the progress line from the terminal. */
+  async clear(): Promise<void> {
+    if (this.isDrawn) await drawProgress(this.#session, "");
+  }
+
   /** Prints the final total, which stays on the screen. */
   async end(): Promise<void> {
-    if (this.isDrawn) await drawProgress(this.#session, "");
+    await this.clear();
     await this.#report();
   }
 
   async #report(): Promise<void> {
     const { wantsDocuments } = this.#session;
-    const text = `${this.#verb} ${this.#keys} keys`;
+    const text = totalText(this.#verb, this.#keys);
     await this.#session.note(wantsDocuments ? JSON.stringify({ keys: this.#keys }) : text);
   }
 }

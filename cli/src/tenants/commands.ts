@@ -19,6 +19,8 @@ interface TenantFlags {
   readonly includeLeased?: boolean;
 }
 
+const DEFINITION = "A tenant is a namespace, or the only prefix of a user or a policy that writes";
+
 function printable(text: string): string {
   return show(Buffer.from(text));
 }
@@ -37,7 +39,7 @@ export async function list(session: Session): Promise<void> {
   const head = ["NAME", "PREFIX", "KEYS", "SIZE", "REQUESTS", "WATCHES", "REJECTED"];
   if (session.wantsDocuments) for (const one of tenants) await session.printDocument(one);
   else if (rows.length > 0) await session.printTable([head, ...rows]);
-  else if (failure === undefined) await session.note("no user or policy is confined to a prefix");
+  else if (failure === undefined) await session.note(`no tenants yet. ${DEFINITION}`);
   for (const { name, why } of reports.flatMap(({ silent }) => silent)) {
     await session.note(`${name} isn't included: ${why}`);
   }
@@ -55,8 +57,8 @@ async function find(
   const fallback = unlisted ? { name, prefix: name, users: [], policies: [] } : undefined;
   const tenant =
     tenants.find((one) => one.prefix === name || (!unlisted && one.name === name)) ?? fallback;
-  if (tenant === undefined) throw new NotFoundError(`no such tenant: ${name}; see kv tenants`);
-  return new TenantScope(tenant, tenants);
+  if (tenant !== undefined) return new TenantScope(tenant, tenants);
+  throw new NotFoundError(`no such tenant: ${name}; see kv tenants. ${DEFINITION}`);
 }
 
 async function noteNested(session: Session, { nested }: TenantScope, verb: string): Promise<void> {
@@ -162,7 +164,7 @@ export async function remove(
     deleted.leases = await revokeLeases(client, scope);
     await releaseShard(client, prefix);
   });
-  await progress.end();
+  await progress.clear();
   const counts = `${countOf(deleted.users, "user")}, ${countOf(deleted.keys, "key")}`;
   await session.print(deleted, `deleted ${counts} and ${countOf(deleted.leases, "lease")}`);
 }

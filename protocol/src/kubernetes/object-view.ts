@@ -38,7 +38,8 @@ function maskFields(fields: Json, before: Json | undefined, part: string): JsonO
     const old = Object.hasOwn(fieldsOf(before), name) ? fieldsOf(before)[name] : value;
     const isSame = JSON.stringify(old) === JSON.stringify(value);
     const length = typeof value === "string" ? value.replace(/==?$/, "").length : 0;
-    const size = part === "data" ? `, ${Math.floor((length * 3) / 4)} bytes` : "";
+    const bytes = Math.floor((length * 3) / 4);
+    const size = part === "data" ? `, ${bytes} ${bytes === 1 ? "byte" : "bytes"}` : "";
     return [name, `(masked${size}${isSame ? "" : ", changed"})`];
   });
   return Object.fromEntries(entries);

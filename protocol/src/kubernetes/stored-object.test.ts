@@ -109,7 +109,7 @@ test("depth and size are limited", () => {
 test("a map key named __proto__ is an ordinary key", () => {
   const data = field(2, field(1, "__proto__"), field(2, "x"));
   const object = objectOf(wrap("v1", "Secret", named, data));
-  assert.equal(JSON.stringify(viewOf(object, {})["data"]), '{"__proto__":"(masked, 1 bytes)"}');
+  assert.equal(JSON.stringify(viewOf(object, {})["data"]), '{"__proto__":"(masked, 1 byte)"}');
 });
 
 test("a Secret's values and their copies are masked, and a mask says if its value changed", () => {

@@ -1,4 +1,4 @@
-/** `kv users` and `kv roles` on a real node. */
+/** `kv users`, `kv roles` and the commands that depend on them, on a real node. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exitCodes } from "../../../cli/src/exit-codes.ts";
@@ -18,7 +18,7 @@ async function commandsOf(cluster: TestCluster) {
   };
   const codeAs = async (KV_USER: string, KV_PASSWORD: string, line: string) =>
     (await kv(line.split(" "), { env: { KV_ENDPOINTS, KV_USER, KV_PASSWORD } })).code;
-  return { codeOf, outputOf, codeAs };
+  return { env, codeOf, outputOf, codeAs };
 }
 
 test(
@@ -62,5 +62,59 @@ test(
     assert.equal(await codeOf("users revoke web viewer"), exitCodes.notFound);
     await outputOf("roles remove writer");
     assert.equal(await outputOf("users list -o value"), "web\t0\t-\t/web/\t-");
+  }),
+);
+
+test(
+  "kv users add leaves no role behind if the user is rejected",
+  DEADLINE,
+  onShared(async (cluster) => {
+    const { codeOf, outputOf } = await commandsOf(cluster);
+    for (const mistake of ["--namespace /no-slash", "--role missing"]) {
+      assert.notEqual(await codeOf(`users add typo --all-keys ${mistake}`), exitCodes.ok);
+      assert.doesNotMatch(await outputOf("roles list"), /typo/);
+    }
+  }),
+);
+
+test(
+  "kv can-i --for gets an answer from a node, with or without an issuer",
+  DEADLINE,
+  onShared(async (cluster) => {
+    const { env, codeOf, outputOf } = await commandsOf(cluster);
+    const { err } = await kv("users add shop --no-password --prefix /shop/".split(" "), { env });
+    assert.equal(err, "added shop\n");
+    for (const who of ["--for shop", "--for iss=kvcluster-users --for sub=shop"]) {
+      assert.match(await outputOf(`can-i write /shop/a ${who}`), /^yes: .*roles of shop/);
+      assert.equal(await codeOf(`can-i write /other ${who}`), exitCodes.notAllowed);
+    }
+    await outputOf("users remove shop");
+  }),
+);
+
+test(
+  "a terminal that reports no width gets whole tables",
+  DEADLINE,
+  onShared(async (cluster) => {
+    const { env } = await commandsOf(cluster);
+    assert.match((await kv(["users", "list"], { env, columns: 0 })).out, /NAMESPACE +MANAGED BY/);
+  }),
+);
+
+test(
+  "kv undo takes a tenant's namespace as the prefix, unless that has objects of its own",
+  DEADLINE,
+  onShared(async (cluster) => {
+    const { codeOf, outputOf } = await commandsOf(cluster);
+    const object = (kind: string, metadata: object): string =>
+      JSON.stringify({ apiVersion: "v1", kind, metadata: { uid: kind, ...metadata } });
+    for (const prefix of ["/blue//registry/", "/blue/"]) {
+      const key = `${prefix}configmaps/shop/web`;
+      await outputOf(`put ${prefix}namespaces/shop ${object("Namespace", { name: "shop" })}`);
+      await outputOf(`put ${key} ${object("ConfigMap", { name: "web", namespace: "shop" })}`);
+      await outputOf(`delete ${key}`);
+      await outputOf("undo configmap/web -n shop --prefix /blue/ --yes");
+      assert.equal(await codeOf(`get ${key}`), exitCodes.ok);
+    }
   }),
 );

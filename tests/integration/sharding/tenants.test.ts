@@ -67,8 +67,10 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
     assert.equal((await keysOf(admin, "/copy/")).length, RED_KEYS);
 
     assert.match((await kv(["tenants", "delete", "red"], { env })).err, /confirm with --yes/);
-    const deleted = await run("tenants delete red --yes");
-    assert.equal(deleted, `deleted 1 user, ${RED_KEYS + 1} keys and 2 leases\n`);
+    const deleted = await kv("tenants delete red --yes --timeout 60s".split(" "), { env });
+    assert.equal(deleted.out, `deleted 1 user, ${RED_KEYS + 1} keys and 2 leases\n`, deleted.err);
+    assert.doesNotMatch(deleted.err, /^deleted/m, "the total is printed once");
+    assert.match((await kv(["tenants", "move", "red"], { env })).err, /A tenant is a namespace/);
     assert.deepEqual(await keysOf(admin, "/red"), ["/red/inner/k", "/red0"]);
     assert.equal((await Array.fromAsync(admin.leases.list())).length, 1);
     await inner.leases.renew(innerLease.id);
