@@ -81,7 +81,7 @@ export async function undo(
 async function findPrefix(client: KVStoreClient, given: string): Promise<string> {
   for (const prefix of [given, `${given}/registry/`]) {
     const first = client.list({ prefix: `${prefix}${NAMESPACES}/`, keysOnly: true, limit: 1 });
-    if ((await Array.fromAsync(first)).length > 0) return prefix;
+    for await (const _entry of first) return prefix;
   }
   return given;
 }
