@@ -3,7 +3,7 @@
  * and creates a KVRestore. The operator does the work, so interrupting the command is harmless.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { ClusterStatus } from "@kvcluster/protocol";
+import type { ClusterStatus, ShardsResponse } from "@kvcluster/protocol";
 import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
 import { lostRanges } from "../key-ranges.ts";
@@ -36,12 +36,16 @@ interface RecoverFlags {
 /** Error text that refers the user to the restore instructions in the Available condition. */
 const HOW_TO_RESTORE = "The KVCluster's condition Available says how";
 
+/** Whether a shard has lost committed writes, or why that is unknown. */
+type Rollback = boolean | { readonly whyUnknown: string };
+
 /** What a member's pod reports. */
 export type MemberReport = { readonly name: string; readonly isVoter: boolean } & (
   | {
       readonly state: "intact";
       readonly node: ClusterStatus["node"];
-      readonly isRolledBack?: boolean;
+      /** Only the leader of a sharded store's shard is asked for it. */
+      readonly rollback?: Rollback;
     }
   /** The member responds, but has no usable data of this cluster. */
   | { readonly state: "lost"; readonly why: string }
@@ -84,9 +88,18 @@ function messageOf(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split("\n")[0] ?? "";
 }
 
+/** Reads from a leader's report whether its shard is rolled back. */
+function rollbackIn(status: ShardsResponse, { shard, clusterId }: KVCluster): Rollback {
+  const own = status.shards.find((one) => one.number === shard && one.clusterId === clusterId);
+  if (own === undefined) return { whyUnknown: "it isn't in the shard map that its leader knows" };
+  if (own.rolledBack === true) return true;
+  if (!status.confirmed) return { whyUnknown: "its leader can't reach shard 0" };
+  return own.available ? false : { whyUnknown: "its leader reports the shard as unavailable" };
+}
+
 async function queryMember(
   { options }: ReachedCluster,
-  cluster: KVCluster,
+  { cluster, shards }: FoundCluster,
   name: string,
 ): Promise<MemberReport> {
   const member = { name, isVoter: !cluster.learners.includes(name) };
@@ -99,11 +112,14 @@ async function queryMember(
     const { clusterId, node } = await client.cluster();
     if (clusterId !== cluster.clusterId)
       return { ...member, state: "lost", why: `has data of cluster ${clusterId}` };
-    // Only a shard's leader finds out that it's rolled back. The query may fail.
-    const mayKnow = cluster.shard > 0 && node.role === "leader";
-    const status = mayKnow ? await client.admin.shards().catch(() => null) : null;
-    const isRolledBack = status?.shards[cluster.shard]?.rolledBack === true;
-    return { ...member, state: "intact", node, isRolledBack };
+    // Only a shard's leader finds out that it's rolled back.
+    if (node.role !== "leader" || otherShardsOf(shards, cluster).length === 0)
+      return { ...member, state: "intact", node };
+    const rollback = await client.admin.shards().then(
+      (status) => rollbackIn(status, cluster),
+      (error) => ({ whyUnknown: `${name} didn't report the shards: ${messageOf(error)}` }),
+    );
+    return { ...member, state: "intact", node, rollback };
   } catch (error) {
     return { ...member, state: "unknown", why: messageOf(error) };
   }
@@ -117,7 +133,7 @@ async function queryMembers(
   const names = cluster.pods.toSorted();
   try {
     const reached = await connectToPods(found, cluster.pods, parts);
-    return await Promise.all(names.map((name) => queryMember(reached, cluster, name)));
+    return await Promise.all(names.map((name) => queryMember(reached, found, name)));
   } catch (error) {
     // If no pod is reachable, list all members as unknown. Recovery needs only their volumes.
     const why = messageOf(error);
@@ -126,15 +142,19 @@ async function queryMembers(
   }
 }
 
-function rowOf(member: MemberReport): readonly string[] {
+/** Returns what the shard's leader has found. A deposed leader may respond, too. */
+function rollbackOf(members: readonly MemberReport[]): Rollback {
+  const found = members.flatMap((one) => (one.state === "intact" ? (one.rollback ?? []) : []));
+  if (found.includes(true)) return true;
+  return found.find((one) => one !== false) ?? found[0] ?? { whyUnknown: "no leader responds" };
+}
+
+function rowOf(member: MemberReport, rollback: Rollback): readonly string[] {
   if (member.state === "intact") {
     const { lastTerm, lastIndex } = member.node;
-    return [
-      member.name,
-      `${lastTerm}`,
-      `${lastIndex}`,
-      member.isRolledBack ? "rolled back" : "intact",
-    ];
+    const known = rollback === true ? "rolled back" : "intact";
+    const data = typeof rollback === "boolean" ? known : "present";
+    return [member.name, `${lastTerm}`, `${lastIndex}`, data];
   }
   const state = member.state === "lost" ? member.why : `no response: ${member.why}`;
   return [member.name, "-", "-", state];
@@ -150,7 +170,7 @@ interface Surroundings {
 
 /**
  * Describes what a recovery would do, for the user who has to confirm it. Pure.
- * @throws Error if there is a quorum that isn't rolled back, or nothing to recover from
+ * @throws Error if there is a quorum without a known rollback, or nothing to recover from
  */
 export function describeRecovery(
   members: readonly MemberReport[],
@@ -159,10 +179,11 @@ export function describeRecovery(
 ): readonly string[] {
   const voters = members.filter(({ isVoter }) => isVoter);
   const responding = voters.filter(({ state }) => state === "intact").length;
-  const isRolledBack = members.some((one) => one.state === "intact" && one.isRolledBack);
+  const isSharded = otherShards.length > 0;
+  const rollback = isSharded && rollbackOf(members);
+  const isRolledBack = rollback === true;
   if (responding > voters.length / 2 && !isRolledBack) {
-    const count = `${responding} of ${voters.length} voters respond`;
-    const text = `${count}, which is a quorum: the operator replaces lost members by itself`;
+    const text = `${responding} of ${voters.length} voters respond, ${describeQuorum(rollback)}`;
     throw new Error([text, ...adviceFor(otherShards)].join("\n"));
   }
   const used = members.filter(({ name }) => !skipped.includes(name));
@@ -184,7 +205,6 @@ export function describeRecovery(
     skipped: ", even if they were archived",
   };
   const exception = archive === undefined ? "" : exceptions[archive];
-  const isSharded = otherShards.length > 0;
   const nodes = isSharded ? "This shard's nodes" : "All nodes";
   const compacted = isSharded
     ? "The whole store is compacted, on all shards"
@@ -201,6 +221,14 @@ export function describeRecovery(
     "- The old volume claims are kept until you delete them.",
     ...adviceFor(otherShards),
   ];
+}
+
+function describeQuorum(rollback: Exclude<Rollback, true>): string {
+  if (rollback === false) return "which is a quorum: the operator replaces lost members by itself";
+  return (
+    `but it's unknown whether the shard was rolled back: ${rollback.whyUnknown}.\n` +
+    "Nothing was changed. Check the shards with `kubectl kv shards`, and try again"
+  );
 }
 
 /** Describes a recovery without a survivor. @throws Error if there is nothing to recover from */
@@ -324,10 +352,12 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   const members = await queryMembers(found, parts);
   // Notes go to standard error, because standard output is for the manifest or the result.
   const notes = new Session({ ...session.streams, stdout: session.streams.stderr }, {});
-  await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...members.map(rowOf)]);
+  const otherShards = otherShardsOf(found.shards, cluster);
+  const rows = members.map((one) => rowOf(one, otherShards.length > 0 && rollbackOf(members)));
+  await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...rows]);
   const use = flags.skipArchive === true ? "skipped" : "read";
   const lines = describeRecovery(members, skipped, {
-    otherShards: otherShardsOf(found.shards, cluster),
+    otherShards,
     archive: cluster.hasArchive ? use : undefined,
     abandons: flags.abandon === true,
   });

@@ -4,6 +4,7 @@ import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:https";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { ShardsResponse } from "@kvcluster/protocol";
 import { createCa, issueCertificate, validForDays } from "../../../certificates/src/index.ts";
 import { startBackend } from "../../../client/testing/http/backend.ts";
 import { rangeOf, shardsOf } from "../../../client/testing/shards.ts";
@@ -192,34 +193,55 @@ test("kubectl kv recover on a healthy shard fails, and suggests recovering the s
   );
 });
 
-test("kubectl kv recover accepts a shard with a quorum only if its leader reports a rollback", async (t) => {
-  const all = shardsOf({}, 1);
-  let rolledBack = false;
+/** Returns what a dry run prints for a shard whose one member has this role and these shards. */
+async function recoverWith(shard: number, role: string, shards: ShardsResponse | null) {
+  const name = shard === 0 ? "store" : `store-s${shard}`;
   const indexes = { term: 2, appliedIndex: 7, lastTerm: 2, lastIndex: 7, commitIndex: 7 };
-  const node = { id: 1, name: "store-s1-0", role: "leader", revision: 5, ...indexes };
+  const node = { id: 1, name: `${name}-0`, role, revision: 5, ...indexes };
   const clusterAndStatus = {
-    ...{ clusterId: "1".repeat(32), node, leader: null, members: [] },
+    ...{ clusterId: String(shard).repeat(32), node, leader: null, members: [] },
     ...{ name: node.name, version: "1.0.0", phase: "serving", uptimeSeconds: 1, config: {} },
     ...{ incarnation: "i", logBytes: 1, stateBytes: 1, keys: 1, revision: 5, compactRevision: 0 },
     ...{ featureVersion: 1, featureVersionSupported: 1, sealingKey: "k", pendingChanges: [] },
   };
-  const server = createHttpServer(({ url }, response) => {
-    const shards = all.shards.map((one) => (one.available ? one : { ...one, rolledBack }));
-    response.end(JSON.stringify(url === "/v1/shards" ? { ...all, shards } : clusterAndStatus));
+  await using server = createHttpServer(({ url }, response) => {
+    const body = url === "/v1/shards" ? shards : clusterAndStatus;
+    response.writeHead(body === null ? 403 : 200, { connection: "close" });
+    response.end(JSON.stringify(body));
   });
-  const port = await listenOn(server);
-  t.after(() => server.close());
   const { plugin } = fakeKubectl({
-    ...sharded(["Serving", "Serving"], port),
+    ...sharded(["Serving", "Serving"], await listenOn(server)),
     "get kvrestores": { out: { items: [] } },
   });
-  const words = ["recover", "store-s1", "--dry-run"];
-  assert.match((await plugin(words)).err, /which is a quorum/);
-  rolledBack = true;
-  const { out, err } = await plugin(words);
-  assert.match(out, /kind: KVRestore/, err);
-  assert.match(err, /store-s1-0 .* rolled back\n.*it's missing stay lost/s);
-});
+  return await plugin(["recover", name, "--dry-run"]);
+}
+
+for (const shard of [0, 1]) {
+  test(`kubectl kv recover accepts shard ${shard} with a quorum only if its leader reports a rollback`, async () => {
+    assert.match((await recoverWith(shard, "leader", shardsOf())).err, /which is a quorum/);
+    const down = shardsOf({ confirmed: shard > 0 }, shard);
+    const shards = down.shards.map((one) => (one.available ? one : { ...one, rolledBack: true }));
+    const { out, err } = await recoverWith(shard, "leader", { ...down, shards });
+    assert.match(out, /kind: KVRestore/, err);
+    assert.match(err, /store.*-0 .* rolled back\n.*it's missing stay lost/s);
+  });
+}
+
+for (const [what, role, shards, why] of [
+  ["the query fails", "leader", null, /store-s1-0 didn't report the shards: .*403/],
+  ["no leader responds", "follower", shardsOf(), /no leader responds/],
+  ["shard 0 is down", "leader", shardsOf({ confirmed: false }, 0), /can't reach shard 0/],
+  ["the shard is unavailable", "leader", shardsOf({}, 1), /reports the shard as unavailable/],
+  ["the shard knows of no store", "leader", shardsOf({ shards: [] }), /isn't in the shard map/],
+] as const) {
+  test(`kubectl kv recover doesn't rule out a rollback if ${what}`, async () => {
+    const { code, err } = await recoverWith(1, role, shards);
+    assert.equal(code, exitCodes.error);
+    assert.match(err, /unknown whether the shard was rolled back/);
+    assert.match(err, why);
+    assert.doesNotMatch(err, /intact|by itself/);
+  });
+}
 
 test("a support bundle covers all shards, but omits the copies of their specs that could reveal redacted values", async () => {
   const { plugin, calls } = fakeKubectl({
