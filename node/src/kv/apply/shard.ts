@@ -5,7 +5,7 @@
 
 import { valueBytes } from "../codec/record.ts";
 import { isSealedForNow } from "../reencryption.ts";
-import { firstShardState, isSharded, owns } from "../shard/fence.ts";
+import { firstShardState, isSharded, mustPurgeBefore, owns } from "../shard/fence.ts";
 import {
   byStart,
   clip,
@@ -221,7 +221,7 @@ function reset(context: Context, step: Step<"reset">): Changed {
 
 function begin({ state }: Context, { move }: Step<"begin">): Changed {
   if (move.id <= state.begun || state.incoming !== null) return null;
-  if (state.garbage.length > 0 || state.owned.some((one) => overlaps(one, move))) return null;
+  if (mustPurgeBefore(state, move) || state.owned.some((one) => overlaps(one, move))) return null;
   const cursor = { key: move.start, revision: 0, sub: 0, record: 0, isCaughtUp: false };
   return { begun: move.id, incoming: { move, steps: 0, cursor, keys: 0, bytes: 0 } };
 }
@@ -342,8 +342,9 @@ function discard({ state }: Context, { move }: Step<"discard">): Changed {
 
 /** Deletes keys left on this shard by a range move. Keeps their history; emits no watch events. */
 function purge({ view, sink, state }: Context, { move }: Step<"purge">): Changed {
-  const [garbage, ...rest] = state.garbage;
-  if (garbage?.move !== move) return null;
+  const at = state.garbage.findIndex((one) => one.move === move);
+  const garbage = state.garbage[at];
+  if (garbage === undefined) return null;
   const revision = nextRevision(view);
   let [keys, bytes] = [0, 0];
   for (const { key, record } of view.range(fromBound(garbage.start), fromBound(garbage.end))) {
@@ -352,7 +353,7 @@ function purge({ view, sink, state }: Context, { move }: Step<"purge">): Changed
         keys: Math.max(0, garbage.keys - keys),
         bytes: Math.max(0, garbage.bytes - bytes),
       };
-      return { garbage: [{ ...garbage, start: toBound(key), ...left }, ...rest] };
+      return { garbage: state.garbage.with(at, { ...garbage, start: toBound(key), ...left }) };
     }
     sink.delete(key, revision, record);
     keys += 1;
@@ -360,5 +361,5 @@ function purge({ view, sink, state }: Context, { move }: Step<"purge">): Changed
   }
   const purgedAt = view.revision;
   const past = state.past.map((one) => (one.move === move ? { ...one, purgedAt } : one));
-  return { garbage: rest, past, splitAt: purgedAt };
+  return { garbage: state.garbage.toSpliced(at, 1), past, splitAt: purgedAt };
 }

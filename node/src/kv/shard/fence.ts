@@ -65,6 +65,17 @@ export function acceptsWrites(state: ShardState, interval: Interval): boolean {
   return owns(state, interval) && !(state.frozen !== null && overlaps(state.frozen, interval));
 }
 
+/**
+ * Whether a shard must delete leftover records before it receives a range. It may keep other ranges
+ * that it has released, as it does while their new owner is down.
+ */
+export function mustPurgeBefore({ garbage, past }: ShardState, range: Interval): boolean {
+  return garbage.some(({ move }) => {
+    const released = past.filter((one) => one.move === move);
+    return released.length === 0 || released.some((one) => overlaps(one, range));
+  });
+}
+
 /** Whether watches see an event. A shard's cleanup of keys that it doesn't own is hidden. */
 export function isVisibleEvent(
   { owned, past }: ShardState,

@@ -133,7 +133,8 @@ export class Coordinator {
     if (outcome === null) return null;
     const ended = { move: null, cancelReason: "" };
     this.#movedAtMs = this.#options.runtime.monotonicMs();
-    if (outcome === "finished") return { ...ended, last: { move, cancelReason: "" } };
+    if (outcome === "finished")
+      return { ...ended, last: { move, cancelReason: "" }, goal: this.#goalAfter(map, move) };
     const last = { move, cancelReason: map.cancelReason };
     if (move.reason === "manual") {
       const goal = laterGoal(map, move);
@@ -143,7 +144,14 @@ export class Coordinator {
     return { ...ended, last };
   }
 
-  /** Returns how a move has ended, or null. A source that is down cleans up when it returns. */
+  /** Drops a request that a finished move has completed, if its target is down and can't say so. */
+  #goalAfter({ goal }: ShardMap, move: Move): ShardMap["goal"] {
+    const target = this.#topology.shards[move.to];
+    if (goal?.to !== move.to || target?.isDown !== true) return goal;
+    return covers([...stateOf(target).owned, move], goal) ? null : goal;
+  }
+
+  /** Returns how a move has ended, or null. A shard that is down catches up when it returns. */
   #outcomeOf(map: ShardMap, move: Move): "finished" | "canceled" | null {
     const { shards } = this.#topology;
     const [source, target] = [shards[move.from], shards[move.to]];
@@ -152,12 +160,14 @@ export class Coordinator {
     // Wait until the source has released or kept the range, and deleted any leftovers.
     if (decided.move === move.id && !garbage.some((one) => one.move === move.id))
       return decided.until === null ? "canceled" : "finished";
+    const { settings } = this.#options.driver().position().state;
+    const isReleased = decided.move === move.id || source.isDown;
+    if (target?.isDown && isReleased && ledgerOf(settings).handedOver === move.id)
+      return "finished";
     if (!source.isDown) return null;
-    // Wait for the adoption, because a target discards its copy of a move that has ended.
     if (target !== undefined && stateOf(target).adopted === move.id) return "finished";
     // Only a state that has the cancellation proves that no handover came before it. The map may
     // be from another shard, and newer than this replica.
-    const { settings } = this.#options.driver().position().state;
     const isCanceled = settings.sharding?.map.version === map.version && map.cancelReason !== "";
     return isCanceled && ledgerOf(settings).handedOver < move.id ? "canceled" : null;
   }

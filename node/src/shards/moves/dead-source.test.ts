@@ -1,4 +1,4 @@
-/** Tests moves whose source goes down, and what follows when it returns. */
+/** Tests moves whose source or target goes down, and what follows when it returns. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_SIZE, outcomeOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
@@ -120,6 +120,68 @@ test("a coordinator whose replica lags doesn't cancel a move that was handed ove
   assert.deepEqual(ownersOf(store, "1/k"), [2]);
   assert.equal(await store.run(store.versionOf("1/k")), 1);
   assert.equal(stateOf(shards.topology.home).map.last?.cancelReason, "");
+});
+
+/** Moves `1/a` from shard 1 to shard 2, and stops these shards at the handover. */
+async function killAtHandover(store: MemoryShards, ...shards: readonly number[]): Promise<void> {
+  for (const key of ["1/a", "1/b", "c"]) await store.run(store.write(put(key, "v")));
+  store.at(0).onProposal = (command) => {
+    if (kindOf(command) === "handover") for (const shard of shards) store.at(shard).stop();
+  };
+  await store.run(store.at(0).shards.admin.move(bytes("1/a"), 2, DEADLINE_MS));
+  await until(store, () => store.at(2).isStopped);
+  store.at(0).onProposal = () => undefined;
+  await until(store, () => isSettled(store.at(0).shards.topology.map));
+}
+
+test("if a target dies after the handover, its source takes part in other moves, and keeps its copy", async () => {
+  const store = await MemoryShards.start();
+  const keysOnSource = () => store.at(1).replica.status().state.keys;
+  await killAtHandover(store, 2);
+  const { last } = store.at(0).shards.topology.map;
+  assert.partialDeepStrictEqual(last, { move: { to: 2 }, cancelReason: "" });
+  await store.run(store.move("1/b", 0));
+  await store.run(store.move("c", 1));
+  assert.deepEqual([ownersOf(store, "1/b"), ownersOf(store, "c"), keysOnSource()], [[0], [1], 2]);
+  await assert.rejects(store.run(store.versionOf("1/a")), { code: "SHARD_UNAVAILABLE" });
+  await store.restart(2);
+  await until(store, () => keysOnSource() === 1);
+  await store.run(store.move("1/a", 1));
+  for (const key of ["1/a", "1/b", "c"]) assert.equal(await store.run(store.versionOf(key)), 1);
+});
+
+test("a target that returns after its move has ended can't discard the range before it adopts it", async () => {
+  const store = await MemoryShards.start();
+  await killAtHandover(store, 2);
+  await store.run(store.move("1/b", 0));
+  await store.restart(2);
+  const unblock = block(store, 2, "adopt");
+  await store.run(sleep(store.runtime, 1000));
+  unblock();
+  await until(store, () => ownStateOf(store, 2).incoming === null);
+  assert.deepEqual(ownersOf(store, "1/a"), [2]);
+  assert.equal(await store.run(store.versionOf("1/a")), 1);
+});
+
+test("a move ends if both of its shards die after the handover", async () => {
+  const store = await MemoryShards.start();
+  await killAtHandover(store, 1, 2);
+  for (const shard of [2, 1]) await store.restart(shard);
+  await until(store, () => store.at(0).shards.topology.shards.every(({ isDown }) => !isDown));
+  await until(store, () => store.at(1).replica.status().state.keys === 1);
+  assert.deepEqual(ownersOf(store, "1/a"), [2]);
+  assert.equal(await store.run(store.versionOf("1/a")), 1);
+});
+
+test("a range can't return to a shard that hasn't purged all of its former copy", () => {
+  const store = new ShardedStore("m", "t");
+  const move = store.beginMove({ start: "m", end: "n" }, 1, 2);
+  store.write(1, { type: "shard", step: { type: "release", move, size: NO_SIZE } });
+  const begin = (start: string, end: string) => {
+    const next = { ...move, id: move.id + 1, start, end, to: 1 };
+    return outcomeOf(store.shard(1).step({ type: "begin", move: next }));
+  };
+  assert.deepEqual([begin("a", "m0"), begin("a", "m")], ["CONFLICT", "settings"]);
 });
 
 /** Starts a move from shard 1, and then another of the same range, as if the first was canceled. */

@@ -40,6 +40,16 @@ function hasStored({ map }: ShardState, move: Move): boolean {
   return map.version >= move.id;
 }
 
+/**
+ * Returns the first move whose leftover records can be deleted. A source keeps a released range
+ * until the target has adopted it, because a recovery of the target needs that copy.
+ */
+function purgeable({ own, states }: Facts): number | undefined {
+  const isNeeded = (move: number): boolean =>
+    own.past.some((one) => one.move === move && (states[one.target]?.adopted ?? 0) < move);
+  return own.garbage.find(({ move }) => !isNeeded(move))?.move;
+}
+
 /** Returns what the shard that receives a key range must do next, or null if nothing. */
 export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   const { map, own, states } = facts;
@@ -47,7 +57,7 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   const { incoming } = own;
   if (incoming === null) {
     const { move } = map;
-    const isDue = move?.to === own.shard && move.id > own.begun && own.garbage.length === 0;
+    const isDue = move?.to === own.shard && move.id > own.begun && purgeable(facts) === undefined;
     const mayBegin = isDue && map.cancelReason === "" && hasStored(own, move);
     return mayBegin ? at(own.shard, { type: "begin", move }) : null;
   }
@@ -58,7 +68,8 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
     const isHandedOver = source?.decided.move === move.id && source.decided.until !== null;
     return isHandedOver ? null : at(own.shard, { type: "discard", move: move.id });
   }
-  // The move was canceled while its source was down. After a handover, it waits for the adoption.
+  // The move ended while a shard was down. If it was handed over, the adoption comes first, and
+  // this step fails.
   if (map.version > move.id && map.move?.id !== move.id)
     return at(own.shard, { type: "discard", move: move.id });
   if (map.cancelReason !== "") return null;
@@ -83,7 +94,7 @@ export interface OwnFacts extends Facts {
 
 /** Returns the next sharding command that a leader should propose for its own shard, or null. */
 export function nextOwnStep(facts: OwnFacts): ShardStep | null {
-  const { map, own, states } = facts;
+  const { map, own } = facts;
   if (own.frozen !== null && facts.isFreezeOverdue)
     return { type: "thaw", revision: own.frozen.revision };
   if (own.shard > 0 && own.map.version < map.version)
@@ -91,12 +102,8 @@ export function nextOwnStep(facts: OwnFacts): ShardStep | null {
   if (map.move?.from === own.shard && map.cancelReason !== "" && own.decided.move < map.move.id) {
     return { type: "cancel", move: map.move.id };
   }
-  const [garbage] = own.garbage;
-  if (garbage !== undefined) {
-    const released = own.past.find(({ move }) => move === garbage.move);
-    const isNeeded = released && (states[released.target]?.adopted ?? 0) < garbage.move;
-    return isNeeded ? null : { type: "purge", move: garbage.move };
-  }
+  const move = purgeable(facts);
+  if (move !== undefined) return { type: "purge", move };
   const excess =
     own.past.length > PAST_TENURES_MAX ? own.past.at(-PAST_TENURES_MAX / 2) : undefined;
   const revision = Math.max(facts.forgottenRevision, excess?.until ?? 0);
