@@ -62,3 +62,20 @@ test("a shard that is behind the store's revision is awaited, and is rolled back
     [],
   ]);
 });
+
+test("a rolled-back shard 0 is found, although it can't confirm the shard map", async () => {
+  const status = { confirmed: false, shards: [{ number: 0, rolledBack: true }, { number: 1 }] };
+  assert.deepEqual(await withResponses([status]).resharding.findRolledBack(), [0]);
+});
+
+test("shard 0 is awaited while another shard is ahead of it", async () => {
+  const report = (home: object) => ({
+    confirmed: true,
+    shards: [
+      { number: 0, revision: 5, ...home },
+      { number: 1, revision: 9 },
+    ],
+  });
+  const { resharding } = withResponses([report({}), report({ rolledBack: true })]);
+  assert.deepEqual(await resharding.findRolledBack(), [0]);
+});

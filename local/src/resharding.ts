@@ -43,9 +43,10 @@ export class Resharding {
     let found: readonly number[] = [];
     const check = async (): Promise<true | null> => {
       const { shards, confirmed } = await this.status();
-      if (!confirmed) return null;
       found = shards.flatMap(({ number, rolledBack }) => (rolledBack ? number : []));
-      const wanted = target ?? shards[0]?.revision ?? 0;
+      // A rolled-back shard 0 confirms nothing, and no other shard can be compared with it.
+      if (!confirmed || found.includes(0)) return found.includes(0) || null;
+      const wanted = target ?? Math.max(...shards.map(({ revision }) => revision));
       target = wanted;
       return shards.every(({ rolledBack, revision }) => rolledBack || revision >= wanted) || null;
     };

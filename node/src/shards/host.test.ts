@@ -10,7 +10,7 @@ test("a barrier covers shard 0's writes even on a restarted replica that has yet
   await store.run(store.join(0));
   const { revision } = await store.run(store.write(put("a", "v")));
   const { options, replica } = store.at(1);
-  const host = new Host(options, () => store.at(0).shards.topology.home);
+  const host = new Host(options, () => store.at(0).shards.topology);
   const replayed = Promise.withResolvers<void>();
   replica.gate = replayed.promise;
   const barrier = host.handlers.sync(null, DEADLINE_MS);

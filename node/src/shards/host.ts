@@ -33,6 +33,7 @@ import { LoadMeter } from "./balancing/load.ts";
 import { WritePacer } from "./moves/pacer.ts";
 import { readBatch } from "./moves/read-batch.ts";
 import { LockQueue } from "./ordering/lock-queue.ts";
+import { type KnownShards, RollbackCheck } from "./ordering/rollback-check.ts";
 import { DECISIONS_MAX, Sequencer } from "./ordering/sequencer.ts";
 import { type Proposal, Stamper, takesRevision } from "./ordering/stamper.ts";
 import type { QuotaUsage, ShardsOptions } from "./ports.ts";
@@ -64,14 +65,17 @@ export class Host implements LocalShard {
   readonly #options: ShardsOptions;
   readonly #locks: LockQueue;
   readonly #pacer: WritePacer;
+  readonly #rollback: RollbackCheck;
   readonly #applied = new Signal();
   readonly #scanEnded = new Signal();
   #scans = 0;
 
-  /** @param home returns shard 0. It's first called when this replica serves a call. */
-  constructor(options: ShardsOptions, home: () => ShardClient) {
+  /** @param known is first called when this replica serves a call, or at a tick */
+  constructor(options: ShardsOptions, known: () => KnownShards) {
     this.#options = options;
+    const home = (): ShardClient => known().home;
     this.stamper = new Stamper(options, home, () => this.#applied.notify());
+    this.#rollback = new RollbackCheck(options, known);
     this.sequencer = new Sequencer(options);
     this.#locks = new LockQueue(options, this.stamper);
     this.#pacer = new WritePacer(options.runtime);
@@ -82,11 +86,12 @@ export class Host implements LocalShard {
     this.handlers = {
       propose: (proposal, deadlineMs) => {
         if (proposal.writer !== null) load.record(() => keysRead(proposal.command)[0]);
-        if (this.#pacer.isActive) return this.#proposePaced(proposal, deadlineMs);
+        const isDelayed = this.#pacer.isActive || !this.#rollback.isOpen(0);
+        if (isDelayed) return this.#proposeLater(proposal, deadlineMs);
         return this.#propose(proposal, deadlineMs);
       },
       prepare: (request, deadlineMs) => this.#prepare(request, deadlineMs),
-      reserve: (request, deadlineMs) => this.sequencer.reserve(request, deadlineMs),
+      reserve: (request, deadlineMs) => this.#reserve(request, deadlineMs),
       sync: (_, deadlineMs) => this.#sync(deadlineMs),
       readBarrier: (_, deadlineMs) =>
         port()
@@ -136,6 +141,11 @@ export class Host implements LocalShard {
     };
   }
 
+  /** Whether this node has found that its shard has lost committed writes. */
+  get isRolledBack(): boolean {
+    return this.stamper.isRolledBack || this.#rollback.isRolledBack;
+  }
+
   /** Wakes the waiting calls. Call it after each applied batch. */
   onApplied(): void {
     this.#applied.notify();
@@ -145,6 +155,7 @@ export class Host implements LocalShard {
   tick(): void {
     this.#applied.notify();
     this.stamper.tick();
+    this.#rollback.tick();
     this.#locks.tick();
     this.#pacer.tick();
     this.snapshots.tick();
@@ -176,7 +187,8 @@ export class Host implements LocalShard {
       sealingKey,
       decidedMove: state.settings.sharding?.decided.move ?? 0,
       isReencrypted: isCompacted || keys.olderKeys.length === 0,
-      isRolledBack: this.stamper.isRolledBack,
+      isRolledBack: this.isRolledBack,
+      isUnjoined: shard > 0 && state.appliedTerm === raft.term && !this.#isParticipant(),
       freeBytes: Math.max(0, Math.floor(this.#options.freeBytes())),
       usage: role === "leader" ? this.usage().filter((one) => one.keys > 0) : [],
     };
@@ -244,10 +256,18 @@ export class Host implements LocalShard {
     return this.#options.port(writer).propose(command, deadlineMs);
   }
 
-  async #proposePaced(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
+  async #proposeLater(proposal: Proposal, deadlineMs: number): Promise<CommandResult> {
     const deadline = new Deadline(this.#options.runtime, deadlineMs);
+    if (!this.#rollback.isOpen(0)) await this.#rollback.admit(0, deadline);
     await this.#pacer.admit(proposal.command, deadline);
     return await this.#propose(proposal, deadline.leftMs);
+  }
+
+  #reserve(request: RequestOf<"reserve">, deadlineMs: number): Promise<ResponseOf<"reserve">> {
+    if (this.#rollback.isOpen(request.granted)) return this.sequencer.reserve(request, deadlineMs);
+    const deadline = new Deadline(this.#options.runtime, deadlineMs);
+    const admitted = this.#rollback.admit(request.granted, deadline);
+    return admitted.then(() => this.sequencer.reserve(request, deadline.leftMs));
   }
 
   async #prepare(

@@ -80,7 +80,7 @@ export class Shards implements Router, OtherShards {
   /** Creates the sharding components. They don't use the local replica until `start`. */
   constructor(options: ShardsOptions) {
     this.options = options;
-    this.#host = new Host(options, () => this.topology.home);
+    this.#host = new Host(options, () => this.topology);
     this.#server = new ShardServer(options, this.#host);
     this.topology = new Topology(options, this.#host);
     this.reads = new Reads(this.topology);
@@ -310,7 +310,7 @@ export class Shards implements Router, OtherShards {
     }
     if (this.#stopTicks === null) return;
     const role = this.#isLeaving ? "leaderless" : this.#host.role();
-    const { isRolledBack } = this.#host.stamper;
+    const { isRolledBack } = this.#host;
     const milestone = role === "leader" ? `${milestoneOf(stateOf(own))} ${isRolledBack}` : "";
     const atMs = this.options.runtime.monotonicMs();
     const last = this.#published;

@@ -4,8 +4,9 @@ import { test } from "node:test";
 import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
 import { bytes, put } from "../../../testing/mvcc/state.ts";
 import { DEADLINE_MS, MemoryShards } from "../../../testing/shards/memory-shards.ts";
-import type { Command } from "../../kv/index.ts";
+import { type Command, fingerprintOf } from "../../kv/index.ts";
 import { sleep } from "../../replica/index.ts";
+import { stateOf } from "../routing/topology.ts";
 import { CLOCK_MS } from "../tasks.ts";
 
 const ROLLED_BACK = {
@@ -58,6 +59,13 @@ test("a shard that was rolled back doesn't branch the archive, which has its los
   await assert.rejects(store.run(store.at(1).shards.askHome("branch")), ROLLED_BACK);
 });
 
+function addressesOf(store: MemoryShards) {
+  return store.nodes.map(({ options: { shard, clusterId } }) => ({
+    clusterId,
+    members: [{ name: `s${shard}`, peerAddress: `s${shard}` }],
+  }));
+}
+
 function deadlineOf(store: MemoryShards) {
   return store.at(0).shards.topology.deadline(DEADLINE_MS);
 }
@@ -90,12 +98,8 @@ test("a shard that was rolled back serves again after a recovery, which reports 
   await idle(store);
   assert.deepEqual(downOn(store, 0), [false, true, false]);
   await store.restart(1, snapshot, "a".repeat(32));
-  const addresses = store.nodes.map(({ options: { shard, clusterId } }) => ({
-    clusterId,
-    members: [{ name: `s${shard}`, peerAddress: `s${shard}` }],
-  }));
   const { admin, topology } = store.at(0).shards;
-  await store.run(admin.recover(addresses, DEADLINE_MS));
+  await store.run(admin.recover(addressesOf(store), DEADLINE_MS));
   await idle(store);
   await store.run(store.write(put("1/k", "v")));
   assert.equal(await store.run(store.versionOf("1/k")), 2);
@@ -135,6 +139,94 @@ test("a shard that was rolled back to before it joined takes no write, and doesn
   await store.restart(1, []);
   await store.restart(0);
   await store.run(sleep(store.runtime, CLOCK_MS));
-  await assert.rejects(store.run(store.write(put("1/k", "v"), 100)), { code: "SHARD_UNAVAILABLE" });
+  await assert.rejects(store.run(store.write(put("1/k", "v"), 100)), ROLLED_BACK);
+  for (const node of [0, 2]) assert.deepEqual(rolledBackOn(store, node), [1]);
   assert.deepEqual(store.at(1).commands, []);
+});
+
+const HOME_ROLLED_BACK = { ...ROLLED_BACK, message: /shard 0 is unavailable: it has lost/ };
+
+function rolledBackOn(store: MemoryShards, node: number): readonly number[] {
+  const { shards } = store.at(node).shards.topology;
+  return shards.flatMap(({ number, isRolledBack }) => (isRolledBack ? number : []));
+}
+
+/** Writes a key of shard 0 twice, and returns that shard's log from before the second write. */
+async function startWithHomeSnapshot(): Promise<[MemoryShards, readonly Command[]]> {
+  const store = await MemoryShards.start();
+  await store.run(store.write(put("k", "old")));
+  const snapshot = [...store.at(0).commands];
+  await store.run(store.write(put("k", "new")));
+  await idle(store);
+  return [store, snapshot];
+}
+
+test("a shard 0 that was rolled back reuses no revision, all nodes report it, and its latest disks help", async () => {
+  const [store, snapshot] = await startWithHomeSnapshot();
+  const { commands } = store.at(0);
+  await store.restart(0, snapshot);
+  await assert.rejects(store.run(store.write(put("k", "v"))), HOME_ROLLED_BACK);
+  await idle(store);
+  for (const node of [0, 1, 2]) assert.deepEqual(rolledBackOn(store, node), [0]);
+  await assert.rejects(store.run(store.versionOf("k")), HOME_ROLLED_BACK);
+  await assert.rejects(store.run(store.write(put("1/k", "v"))), HOME_ROLLED_BACK);
+  assert.deepEqual(store.at(0).commands, snapshot);
+  await store.restart(0, commands);
+  await idle(store);
+  assert.equal(await store.run(store.versionOf("k")), 2);
+  assert.equal(outcomeOf(await store.run(store.write(put("1/k", "v")))), "put");
+});
+
+test("a rollback of shard 0 is found when the other shards start after it", async () => {
+  const [store, snapshot] = await startWithHomeSnapshot();
+  for (const shard of [1, 2]) store.at(shard).stop();
+  await store.restart(0, snapshot);
+  await idle(store);
+  await store.restart(1);
+  await idle(store);
+  assert.deepEqual(rolledBackOn(store, 1), [0]);
+});
+
+test("a rollback of shard 0 to before the store had shards is reported", async () => {
+  const [store] = await startWithHomeSnapshot();
+  await store.restart(0, []);
+  await idle(store);
+  for (const node of [0, 1, 2]) assert.deepEqual(rolledBackOn(store, node), [0]);
+});
+
+test("after the recovery of a rolled-back shard 0, revisions continue above all that were used", async () => {
+  const [store, snapshot] = await startWithHomeSnapshot();
+  const { revision } = store.at(0).shards.topology;
+  await store.restart(0, snapshot);
+  await idle(store);
+  await store.restart(0, snapshot, "a".repeat(32));
+  await store.run(store.at(1).shards.admin.recover(addressesOf(store), DEADLINE_MS));
+  await idle(store);
+  for (const key of ["k", "1/k"])
+    assert.ok((await store.run(store.write(put(key, "v")))).revision > revision);
+});
+
+test("a new leader of shard 0 that has yet to apply its log isn't taken for rolled back", async () => {
+  const [store, snapshot] = await startWithHomeSnapshot();
+  const unapplied = store.at(0).commands.slice(snapshot.length);
+  await store.restart(0, snapshot);
+  const { replica } = store.at(0);
+  const readBarrier = replica.readBarrier.bind(replica);
+  const applying = sleep(store.runtime, CLOCK_MS).then(async () => {
+    for (const command of unapplied) await replica.propose(command, DEADLINE_MS);
+  });
+  replica.readBarrier = (deadlineMs) => applying.then(() => readBarrier(deadlineMs));
+  await store.run(store.write(put("k", "v")));
+  assert.equal(await store.run(store.versionOf("k")), 3);
+});
+
+test("a shard that has skipped revisions by itself doesn't make shard 0 look rolled back", async () => {
+  const [store] = await startWithHomeSnapshot();
+  const state = stateOf(store.at(1).shards.topology.own);
+  const [expected, { owned: ranges, map }] = [fingerprintOf(state), state];
+  const reset = { expected, ranges, map, revision: 1000, move: map.version, isOrdered: false };
+  const command = { type: "shard", step: { type: "reset", ...reset } } as const;
+  await store.run(store.at(1).replica.propose(command, DEADLINE_MS));
+  await idle(store);
+  assert.ok((await store.run(store.write(put("k", "v")))).revision > 1000);
 });

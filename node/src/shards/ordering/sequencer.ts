@@ -110,8 +110,8 @@ export class Sequencer {
   }
 }
 
-function withoutWrites({ clusterId, reservation }: RequestOf<"reserve">): RequestOf<"reserve"> {
-  return { clusterId, reservation: { ...reservation, count: 0, watermark: 0 } };
+function withoutWrites(request: RequestOf<"reserve">): RequestOf<"reserve"> {
+  return { ...request, reservation: { ...request.reservation, count: 0, watermark: 0 } };
 }
 
 /** On the leader of shard 0: asks each shard that has a new decision to fetch it. */

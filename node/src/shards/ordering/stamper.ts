@@ -26,6 +26,7 @@ import {
 import type { ReplicaOptions } from "../ports.ts";
 import { type Grant, type RequestOf, type ResponseOf, rolledBack } from "../rpc/calls.ts";
 import { BACKGROUND_MS } from "../tasks.ts";
+import { grantedOf } from "./rollback-check.ts";
 
 /** Maximum number of requests that wait for shard 0. */
 const WAITING_MAX = 32_768;
@@ -219,7 +220,8 @@ export class Stamper {
     const deadline = new Deadline(runtime, BACKGROUND_MS);
     for (let replacesTerm = 0; !deadline.hasPassed; ) {
       const reservation = { ...wanted, shard, applied: this.#state().revision, replacesTerm };
-      const response = await this.#home().call("reserve", { clusterId, reservation }, deadline);
+      const request = { clusterId, reservation, granted: this.#granted() };
+      const response = await this.#home().call("reserve", request, deadline);
       if (response.type === "granted") return response;
       await this.#options.port(null).readBarrier(deadline.leftMs);
       if (this.#term() !== wanted.term) break;
@@ -234,6 +236,14 @@ export class Stamper {
       replacesTerm = response.term;
     }
     throw notLeading();
+  }
+
+  /** Returns a revision that shard 0 must have. A salvaged cluster proves nothing until it joins. */
+  #granted(): number {
+    const { shard, clusterId } = this.#options;
+    const state = this.#state();
+    const isMember = state.settings.sharding?.map.shards[shard]?.clusterId === clusterId;
+    return isMember ? grantedOf(state) : 0;
   }
 
   /** Proposes the decisions that aren't on their way yet. @returns the last one's revision, or 0 */

@@ -280,6 +280,7 @@ export class Topology {
       number,
       clusterId,
       local: host,
+      hasJoined: host === null,
       onState: (before) => this.#onState(before, stateOf(shard)),
     });
     return shard;

@@ -87,6 +87,8 @@ export interface Report {
   readonly isReencrypted: boolean;
   /** Whether the member has found, as the leader, that its shard has lost committed writes. */
   readonly isRolledBack: boolean;
+  /** Whether the member has applied its log, and its shard still hasn't joined a store. */
+  readonly isUnjoined: boolean;
   readonly freeBytes: number;
   /** The shard's quota usage. Only the leader reports it. */
   readonly usage: readonly QuotaUsage[];
@@ -175,7 +177,12 @@ interface Methods {
   ];
   /** Reserves revisions on shard 0. `behind`: the caller's log or term is older than its shard's. */
   reserve: [
-    { readonly clusterId: string; readonly reservation: Reservation },
+    {
+      readonly clusterId: string;
+      readonly reservation: Reservation;
+      /** The highest revision that the caller knows to have come from shard 0, or 0. */
+      readonly granted: number;
+    },
     Grant | { readonly type: "behind"; readonly term: number; readonly applied: number },
   ];
   /** Waits for the shard's own acknowledged writes. It doesn't need shard 0. */
@@ -300,7 +307,7 @@ export const FORMATS: {
     struct({ result: resultFormat, vote: or(voteFormat, null) }),
   ],
   reserve: [
-    struct({ clusterId: text, reservation: reservationFormat }),
+    struct({ clusterId: text, reservation: reservationFormat, granted: u64 }),
     union({
       granted: { revision: u64, count: u64, decisions: list(queuedDecisionFormat), hasMore: flag },
       behind: { term: u64, applied: u64 },
@@ -458,6 +465,7 @@ const report = struct<Report>({
   sealingKey,
   isReencrypted: flag,
   isRolledBack: flag,
+  isUnjoined: flag,
   freeBytes: u64,
   decidedMove: u64,
   reaches: list(u8),

@@ -58,6 +58,8 @@ export interface ShardClientOptions {
   readonly clusterId: string;
   /** Set only for this node's own shard. */
   readonly local: LocalShard | null;
+  /** Whether the shard map names this cluster, which it does only after the cluster has joined. */
+  readonly hasJoined?: boolean;
   /** Called when the shard's sharding state has changed, before readers see the new revision. */
   onState(before: ShardPosition["state"]): void;
 }
@@ -108,9 +110,11 @@ export class ShardClient {
     return this.#best?.report?.role === "leader" ? this.#best.address.name : null;
   }
 
-  /** Whether the shard's leader has reported that the shard has lost committed writes. */
+  /** Whether the shard's leader has reported a loss of committed writes, or of its joining. */
   get isRolledBack(): boolean {
-    return this.report?.isRolledBack === true;
+    const { report } = this;
+    if (report === null) return false;
+    return report.isRolledBack || (report.isUnjoined && this.#options.hasJoined === true);
   }
 
   /** Whether calls that need a leader fail at once. During an ordinary election, they wait. */
