@@ -148,3 +148,29 @@ for (const hasArchive of [true, false]) {
     await verifyAndStop(recovered);
   });
 }
+
+test("a shard 0 that was rolled back stops the start, and its recovery reuses no revision", async () => {
+  const [data, copy] = [makeDirectory(), makeDirectory()];
+  const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
+  const first = run({ ...env, SHARDS: "2" });
+  await using client = await connect(first);
+  await fill(client);
+  assert.equal(await first.interrupt(), 0, first.output);
+  cpSync(join(data, "node-1"), copy, { recursive: true });
+
+  const second = run(env);
+  await using writer = await connect(second);
+  const { revision } = await writer.put("z/key", "new");
+  assert.equal(await second.interrupt(), 0, second.output);
+  rmSync(join(data, "node-1"), { recursive: true });
+  cpSync(copy, join(data, "node-1"), { recursive: true });
+
+  const stopped = run(env);
+  await stopped.ended();
+  assert.match(stopped.output, /shard 0 has lost committed writes.*RECOVER=1 make run/s);
+  const recovered = run({ ...env, RECOVER: "1" });
+  await using after = await connect(recovered);
+  assert.equal((await after.get("z/key"))?.text(), "new", recovered.output);
+  assert.ok((await after.put("a/key", "")).revision > revision);
+  await verifyAndStop(recovered);
+});
