@@ -145,7 +145,7 @@ function isUnconfinedWithoutUser(policies: PolicySet, iss: string, sub: string):
  * Returns the grants and limits of an identity whose only claims are `iss` and `sub`. A certificate
  * with a user's name also gets all that the user has, as in etcd.
  */
-function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
+function compileAccess({ policies, users }: AuthRules, iss: string, sub: string) {
   const user = users?.get(sub);
   const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
   const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
@@ -156,6 +156,18 @@ function accessOf({ policies, users }: AuthRules, iss: string, sub: string) {
     limits: limitsOfPolicies(policies, claims),
     ...(user && { user: sub }),
   };
+}
+
+const accessByUser = new WeakMap<AuthRules, Map<string, ReturnType<typeof compileAccess>>>();
+
+/** As `compileAccess`, but a user's tokens and connections share one copy of its grants. */
+function accessOf(rules: AuthRules, iss: string, sub: string): ReturnType<typeof compileAccess> {
+  if (rules.users?.get(sub) === undefined) return compileAccess(rules, iss, sub);
+  const known = accessByUser.get(rules) ?? new Map<string, ReturnType<typeof compileAccess>>();
+  const name = `${iss} ${sub}`;
+  const access = known.get(name) ?? compileAccess(rules, iss, sub);
+  accessByUser.set(rules, known.set(name, access));
+  return access;
 }
 
 function identityOfCertificate(certificate: ClientCertificate, rules: AuthRules): VerifiedIdentity {
@@ -176,7 +188,7 @@ export function principalsOf(rules: AuthRules): readonly Principal[] {
   const candidatesFor = indexBySubject(policies, [USER_ISSUER, CERTIFICATE_ISSUER]);
   const users = (rules.users?.names ?? []).map((name): Principal => {
     const own = { ...rules, policies: { ...rules.policies, policies: candidatesFor(name) } };
-    return { ...accessOf(own, CERTIFICATE_ISSUER, name), kind: "users", name };
+    return { ...compileAccess(own, CERTIFICATE_ISSUER, name), kind: "users", name };
   });
   return [...users, ...policies.map((one): Principal => ({ ...one, kind: "policies" }))];
 }

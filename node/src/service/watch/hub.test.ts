@@ -4,6 +4,7 @@ import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
+import { ReplicaError } from "../../replica/index.ts";
 import type { Caller } from "../gate.ts";
 import type { Service } from "../service.ts";
 import type { Change } from "./changes.ts";
@@ -401,4 +402,32 @@ test("overlapping watches get all of their events from a backlog of very large r
   };
   const expected = ends.map((end) => sizes.reduce((sum, size) => sum + Math.min(size, end), 0));
   assert.deepEqual(await Promise.all([...live, ...late].map(count)), [...expected, ...expected]);
+});
+
+test("a namespace's watch of the whole history doesn't delay another one's catching up", async (t) => {
+  await using store = await open();
+  const { api, service } = store;
+  await store.put("old", "");
+  const from = await store.put("old", "");
+  // These events take several reads, so a watch that starts before them needs a sweep.
+  await Promise.all(Array.from({ length: 200 }, (_, at) => store.put(`${at}`.padEnd(1000), "")));
+  const revision = await store.put("blue/a", "1");
+  const watchIn = async (namespace: string, from: number) => {
+    const token = api.bearer([{ prefix: "", verbs: ["read"] }], "test", namespace);
+    const caller = { identity: service.gate.authenticate(token), deadlineMs: 10_000 };
+    const watch = await service.watches.open(caller, { range: everything, from, only: null });
+    return { watch, page: watch.next(caller) };
+  };
+  const { reader } = api.node.memory;
+  const events = reader.events.bind(reader);
+  const withEndlessPast: typeof events = (at, bytesMax) => {
+    if (at.revision < from) throw new ReplicaError("OVERLOADED", "the sweep must try again");
+    return events(at, bytesMax);
+  };
+  t.mock.method(reader, "events", withEndlessPast);
+  const [red, blue] = await Promise.all([watchIn("red/", 1), watchIn("blue/", from)]);
+  const page = await blue.page;
+  for (const { watch } of [red, blue]) watch.close();
+  assert.deepEqual(await showAll(page), [`${revision} blue/a 1 created`]);
+  assert.deepEqual((await red.page).changes, []);
 });
