@@ -10,11 +10,11 @@ import { offeredPages } from "./pages.ts";
 import { switchTheme } from "./theme.ts";
 
 /**
- * Derives the cluster's name from a node's: `prod` from `prod-0`. The nodes of `make run`, such as
- * `node-1` and `s1-node-1`, give a default.
+ * Derives the cluster's name from a node's: `prod` from `prod-0` or from shard 1's `prod-s1-0`. The
+ * nodes of `make run`, such as `node-1` and `s1-node-1`, give a default.
  */
 export function clusterNameOf(nodeName: string | null): string {
-  const [, name = ""] = /^(.+)-\d+$/.exec(nodeName ?? "") ?? [];
+  const [, name = ""] = /^(.+?)(?:-s\d+)?-\d+$/.exec(nodeName ?? "") ?? [];
   return name === "" || /^(s\d+-)?node$/.test(name) ? "KVCluster" : name;
 }
 

@@ -68,7 +68,7 @@ test("administrators can use kv with the generated secret, and scale to five nod
   timeout: 480_000,
 }, async () => {
   const lines = byHand.filter((line) => /port-forward|^export/.test(line));
-  const printed = await reader.type([...lines, ...administrators, "rm .data/store-secret"]);
+  const printed = await reader.type([...lines, ...administrators, "rm .secrets/store-secret"]);
   assert.match(printed, /^store-0 +(leader|voter) +serving /m);
   await store.settles();
   assert.equal((await store.status()).members?.length, 5);
