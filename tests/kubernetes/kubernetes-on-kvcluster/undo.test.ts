@@ -140,6 +140,18 @@ async function listField(
   );
 }
 
+/** Describes the other namespaces. A Pod's status is left out, as its kubelet updates it. */
+async function listElsewhere(kube: Kube): Promise<object> {
+  const others = ["-A", "--field-selector=metadata.namespace!=shop"];
+  const { items }: { items: (KubeItem & { spec: object })[] } = JSON.parse(
+    await kube.kubectl(["get", "pods", "-ojson", ...others]),
+  );
+  return {
+    pods: items.map(({ metadata, spec }) => ({ ...metadata, resourceVersion: "", spec })),
+    versions: await listField(kube, [KINDS, ...others], "resourceVersion"),
+  };
+}
+
 test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
   const lab = requireLab();
   takeLabDown(lab);
@@ -159,7 +171,6 @@ test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
     return output;
   };
   const uids = () => listField(kube, [KINDS, "-n", "shop"], "uid");
-  const elsewhere = [`${KINDS},pods`, "-A", "--field-selector=metadata.namespace!=shop"];
   await install(kube);
   await serves(kube, "db.shop/b/file", "lost");
 
@@ -168,7 +179,7 @@ test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
     await kube.kubectl(["delete", "namespace", "shop", "--wait=false"]);
     await kube.kubectl(["create", "configmap", "newer", "-n", "shop2"]);
     await kube.kubectl(["delete", "widget", "widget", "-n", "shop2"]);
-    const others = await listField(kube, elsewhere, "resourceVersion");
+    const others = await listElsewhere(kube);
     assert.match(await undo("namespace/shop"), /PersistentVolumeClaim lost: .*EMPTY/);
     await serves(kube, "web.shop/a/page", "hello");
     await serves(kube, "web.shop/b/word", "secret");
@@ -178,7 +189,7 @@ test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
     const find = ["exec", "-n", "shop", "deployment/db", "--", "find", "/www/b", "-type", "f"];
     assert.equal(await kube.kubectl(find), "");
     assert.partialDeepStrictEqual(await uids(), before);
-    assert.deepEqual(await listField(kube, elsewhere, "resourceVersion"), others);
+    assert.deepEqual(await listElsewhere(kube), others);
     assert.match(await kube.kubectl(["get", "ipaddresses"]), /services\/shop\/web/);
   });
 
