@@ -65,16 +65,17 @@ spec:
             - rule: "!self.metadata.name.endsWith('-peers')"
               message: "metadata.name must not end in -peers: the Service NAME-peers of another KVCluster would
                 have the same name"
-            - rule: "!has(self.status) || !has(self.status.clusterId) || self.spec.bootstrap ==
-                oldSelf.spec.bootstrap || (!has(self.spec.bootstrap.restore) &&
-                has(oldSelf.spec.bootstrap.restore.archive) && !(has(self.status.sharding) &&
-                has(self.status.sharding.unrestored)))"
-              message: "spec.bootstrap is used only when the store is created: put the former value back (to
-                restore a backup, create a new KVCluster)"
-            - rule: has(self.spec.shardOf) || (has(self.status) && has(self.status.clusterId)) ||
-                !(has(oldSelf.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive)
-                && oldSelf.spec.bootstrap.restore.archive.follow) ||
-                (has(self.spec.bootstrap.restore) && has(self.spec.bootstrap.restore.archive) &&
+            - rule: "!has(self.status) || !has(self.status.clusterId) || !has(self.status.sharding) ||
+                !has(self.status.sharding.unrestored) || self.spec.bootstrap ==
+                oldSelf.spec.bootstrap"
+              message: "spec.bootstrap can't change between the restores of two shards: wait until the store is
+                Ready, or delete the KVCluster and its volume claims to start over"
+            - rule: has(self.spec.shardOf) || (has(self.status) && (has(self.status.clusterId) ||
+                (!has(self.status.restore) && has(self.status.blocked) && 'RestoreBlocked' in
+                self.status.blocked))) || !(has(oldSelf.spec.bootstrap.restore) &&
+                has(oldSelf.spec.bootstrap.restore.archive) &&
+                oldSelf.spec.bootstrap.restore.archive.follow) || (has(self.spec.bootstrap.restore)
+                && has(self.spec.bootstrap.restore.archive) &&
                 self.spec.bootstrap.restore.archive.follow)
               message: "this standby would become a second primary: keep follow, and set
                 spec.bootstrap.restore.archive.promote"
@@ -217,8 +218,8 @@ spec:
                     - number
                 bootstrap:
                   type: object
-                  description: Used only when the store is created. Immutable afterwards, except that a finished
-                    restore from an archive can be removed.
+                  description: Used only when the store is created. Afterwards it's ignored, and can be changed or
+                    removed.
                   properties:
                     restore:
                       type: object
@@ -452,7 +453,8 @@ spec:
                               default: false
                             promote:
                               description: Starts a standby's nodes. `Planned` waits until the primary is demoted, and loses
-                                nothing. `Forced` loses the writes that aren't archived.
+                                nothing. `Forced` loses the writes that aren't archived. The
+                                annotation `kvcluster.io/promote` does the same.
                               type: string
                               enum:
                                 - Planned

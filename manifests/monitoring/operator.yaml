@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 102fe668cc10a6d0d249e001526ccf21
+# chart 315edb8a2ed14f83716ceb97a0e5d70a
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -51,6 +51,13 @@ export class Kubectl {
     return JSON.parse(await this.#run(args, JSON.stringify(object)));
   }
 
+  /** Merges a change into a Kubernetes object. */
+  async patch(resource: string, name: string, change: object): Promise<void> {
+    // Flux reverts the changes of every field manager whose name starts with "kubectl".
+    const flags = ["--type=merge", "--field-manager=kvcluster-cli"];
+    await this.run("patch", resource, name, ...flags, `--patch=${JSON.stringify(change)}`);
+  }
+
   /** Replaces a Kubernetes object. Fails if the object has changed since it was read. */
   async replace(object: object): Promise<void> {
     await this.#run(["replace", "--filename=-"], JSON.stringify(object));

@@ -24,7 +24,10 @@ test("kubectl kv promote doesn't report success just because the standby was alr
   const kubectl = standby({ conditions: [{ type: "Ready", status: "True" }] });
   const { err } = await kubectl.plugin(["promote", "store", "--wait=1s"]);
   assert.match(err, /isn't Ready after 1s/);
-  assert.match(kubectl.calls().join(), /"promote":"Planned"/);
+  assert.match(
+    kubectl.calls().join(),
+    /--field-manager=kvcluster-cli .*"annotations":\{"kvcluster.io\/promote":"Planned"/,
+  );
 });
 
 test("kubectl kv promote on a promoted store changes nothing, and reports how many seconds of writes may be lost", async () => {
@@ -71,5 +74,5 @@ test("kubectl kv promote --force works after a normal promotion has failed to ma
   const conditions = [{ type: "Progressing", status: "False", message: "FENCE_FAILED: denied" }];
   const kubectl = standby({ conditions, blocked: ["RestoreBlocked"] });
   await kubectl.plugin(["promote", "store", "--force", "--yes", "--wait=1s"]);
-  assert.match(kubectl.calls().join(), /"promote":"Forced"/);
+  assert.match(kubectl.calls().join(), /"kvcluster.io\/promote":"Forced"/);
 });

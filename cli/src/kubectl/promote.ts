@@ -10,6 +10,8 @@ import { findCluster, type PluginParts } from "./connect.ts";
 import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
 
 const RESOURCE = "kvclusters.kvcluster.io";
+/** Requests a promotion. A GitOps sync would revert an edit of the spec. */
+const ANNOTATION = "kvcluster.io/promote";
 const POLL_MS = 2_000;
 /** Matches the errors that block a planned promotion but not a forced one. */
 const PLANNED_ONLY = /FENCE_FAILED|force the promotion/;
@@ -23,7 +25,8 @@ interface PromoteFlags {
 /** The fields of a KVCluster that a promotion reads. */
 interface Standby {
   readonly follows: boolean;
-  readonly mode: string | undefined;
+  /** Whether the spec or the annotation asks for a forced promotion. */
+  readonly isForced: boolean;
   readonly clusterId: string | undefined;
   /** Whether the operator has updated the KVCluster's status since its spec last changed. */
   readonly isCurrent: boolean;
@@ -50,7 +53,8 @@ function decodeStandby(document: unknown): Standby {
   ].map((type) => Object(conditions.find((one: unknown) => Object(one).type === type)));
   const archive = spec?.bootstrap?.restore?.archive;
   return {
-    ...{ clusterId, follows: archive?.follow === true, mode: archive?.promote },
+    ...{ clusterId, follows: archive?.follow === true },
+    isForced: [archive?.promote, metadata.annotations?.[ANNOTATION]].includes("Forced"),
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
     // Look for a demotion in Degraded's message too, as its reason names only the worst problem.
@@ -89,7 +93,7 @@ function notStandby(name: string): Error {
   return new Error(`${name} isn't a standby. To undo a demotion: kubectl kv demote ${name} --undo`);
 }
 
-/** Sets `promote` in the standby's spec. Throws if the operator reports that it can't succeed. */
+/** Annotates the standby. Throws if the operator reports that it can't succeed. */
 async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Promise<void> {
   const { session, kubectl, name } = promotion;
   const standby = await awaitStatus(promotion, () => true);
@@ -106,9 +110,8 @@ async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Prom
   if (flags.force === true && flags.yes !== true) {
     await session.requireConfirmation(`Promote ${name}, and lose the writes that aren't archived?`);
   }
-  const mode = flags.force === true ? "Forced" : (standby.mode ?? "Planned");
-  const patch = { spec: { bootstrap: { restore: { archive: { promote: mode } } } } };
-  await kubectl.run("patch", RESOURCE, name, "--type=merge", `--patch=${JSON.stringify(patch)}`);
+  const mode = flags.force === true || standby.isForced ? "Forced" : "Planned";
+  await kubectl.patch(RESOURCE, name, { metadata: { annotations: { [ANNOTATION]: mode } } });
 }
 
 /** Waits for the promotion. @returns null at the deadline @throws Error if waiting can't help */
@@ -119,7 +122,7 @@ function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
     const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
     if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
     // After a promotion is forced, ignore leftover errors that block only an unforced one.
-    if (obstacle !== undefined && !(standby.mode === "Forced" && PLANNED_ONLY.test(obstacle))) {
+    if (obstacle !== undefined && !(standby.isForced && PLANNED_ONLY.test(obstacle))) {
       const next = "The operator continues it once that is resolved";
       throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);
     }
@@ -150,7 +153,8 @@ async function promote(
   const name = cluster.store;
   const promotion = { session, kubectl, name, deadlineMs: performance.now() + waitMs };
   const before = decodeStandby(await kubectl.get(RESOURCE, name));
-  if (!before.follows) throw notStandby(name);
+  // A promoted store may have lost `follow` already, as its manifest no longer needs it.
+  if (!before.follows && before.lostSecondsMax === undefined) throw notStandby(name);
   // If the standby is already promoted, skips the request and only waits for the result.
   if (before.clusterId === undefined) await requestPromotion(promotion, flags);
   const after = await awaitPromotion({ ...promotion, deadlineMs: performance.now() + waitMs });

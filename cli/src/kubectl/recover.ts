@@ -392,7 +392,7 @@ async function resume(recovery: Recovery, restore: Restore): Promise<string | nu
   await confirm(session, flags, `Continue without the data of ${omitted.join(", ")}?`);
   const skipMembers = [...restore.skipMembers, ...added];
   const patch = { spec: { salvage: { skipMembers, skipArchive, ...(abandon && { abandon }) } } };
-  await kubectl.run("patch", RESOURCE, restore.name, "--type=merge", "-p", JSON.stringify(patch));
+  await kubectl.patch(RESOURCE, restore.name, patch);
   return restore.name;
 }
 

@@ -38,14 +38,12 @@ async function replaceKey(
   const reached = await connectToPods(found, entryPods(found), parts);
   const connected = new Session(session.streams, { ...session.flags, reached });
   const { document, text } = await keys.finishReplacement(connected, ring);
-  // Update the recovery keys in the spec last, because that restarts the pods.
+  // Leave the spec to its owner, as a sync would revert an edit. The key ring overrides it.
   const recoveryKeys = keys.keysInEffect(ring, configured);
-  const patch = JSON.stringify({ spec: { backup: { recoveryKeys } } });
-  await kubectl.run("patch", RESOURCE, store, "--type=merge", `--patch=${patch}`);
   await session.print(
-    { ...document, recipient: change.recipient },
-    `${text}\nspec.backup.recoveryKeys has changed. Copy it to your manifest, or a store that is ` +
-      "restored from that manifest uses the leaked key again.",
+    { ...document, recipient: change.recipient, recoveryKeys },
+    `${text}\nNow set spec.backup.recoveryKeys to [${recoveryKeys.join(", ")}] in your ` +
+      "manifest, or a store that is restored from that manifest uses the leaked key again.",
   );
 }
 

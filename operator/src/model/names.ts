@@ -63,8 +63,12 @@ export const TLS_VOLUME = "node-tls";
 export const ARCHIVE_LABEL = "kvcluster.io/archive-of";
 /** Annotation on the pod that plans a restore: the hash of the spec's restore request. */
 export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";
-/** Annotation that promotes a standby: it gives its pods the point to restore up to. */
+/** Annotation on the pods of a standby that is being promoted: the point to restore up to. */
 export const PLAN_ANNOTATION = "kvcluster.io/restore-plan";
+/** Annotation on a standby's KVCluster: `Planned` or `Forced`. `kubectl kv promote` sets it. */
+export const PROMOTE_ANNOTATION = "kvcluster.io/promote";
+/** Annotation on a KVCluster: `true` stops the nodes, whatever `spec.replicas` says. */
+export const HIBERNATE_ANNOTATION = "kvcluster.io/hibernate";
 export const archiveVolumes = {
   location: "archive",
   recoveryKey: "recovery-key",

@@ -18,6 +18,7 @@ import type {
   ObservedSecret,
 } from "../../src/model/index.ts";
 import { generationOfTemplate, RESTART_ANNOTATION, SHARD_LABEL } from "../../src/model/names.ts";
+import { hasHibernateAnnotation } from "../../src/model/plan/facts/effective-spec.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { makeCluster } from "../model/plan.ts";
 import { SimCertificates } from "./certificates.ts";
@@ -196,6 +197,12 @@ export class World {
     const { metadata } = this.cluster;
     const generation = metadata.generation + 1;
     this.#save({ ...this.cluster, metadata: { ...metadata, ...given, generation }, spec });
+  }
+
+  /** Replaces the KVCluster's annotations, which doesn't change its generation. */
+  annotate(annotations: Readonly<Record<string, string>> | undefined): void {
+    const { annotations: _, ...metadata } = this.cluster.metadata;
+    this.#save({ ...this.cluster, metadata: { ...metadata, ...(annotations && { annotations }) } });
   }
 
   /**
@@ -491,7 +498,8 @@ export class World {
     }
     const ordinals = members.map(({ name }) => Number(name.slice(this.name.length + 1)));
     const needed = Math.max(-1, ...ordinals) + 1;
-    if (replicas < Math.min(needed, current ?? needed) && this.cluster.spec.replicas !== 0) {
+    const isHibernated = this.cluster.spec.replicas === 0 || hasHibernateAnnotation(this.cluster);
+    if (replicas < Math.min(needed, current ?? needed) && !isHibernated) {
       throw new Violation(`the StatefulSet gets ${replicas} replicas, ${needed} hold members`);
     }
   }

@@ -412,7 +412,7 @@ test("the key ring's Secret is immutable, and the storage class isn't", async ()
   assert.equal(unchanged.type, "accepted", JSON.stringify(unchanged));
 });
 
-test("the backup to restore can be corrected until the store exists, but not afterwards", async () => {
+test("the backup to restore can be changed or removed at any time, so a manifest stays applicable", async () => {
   const created = await server().create({ paused: true, bootstrap: { restore } }, "restored");
   assert.equal(created.type, "accepted", JSON.stringify(created));
   const corrected = { spec: { bootstrap: { restore: { persistentVolumeClaim: { path: "b" } } } } };
@@ -420,10 +420,8 @@ test("the backup to restore can be corrected until the store exists, but not aft
   const status = { clusterId: "5f0c" };
   await server().kube.patch(`${server().pathOf("restored")}/status`, { status });
   for (const bootstrap of [{ restore }, null]) {
-    assertRejected(await server().tryPatch("restored", { spec: { bootstrap } }), {
-      field: "<nil>",
-      says: "spec.bootstrap is used only when the store is created",
-    });
+    const changed = await server().tryPatch("restored", { spec: { bootstrap } });
+    assert.equal(changed.type, "accepted", JSON.stringify(changed));
   }
   const scaled = await server().tryPatch("restored", { spec: { replicas: 5 } });
   assert.equal(scaled.type, "accepted", JSON.stringify(scaled));
@@ -480,8 +478,20 @@ test("a standby KVCluster's spec.bootstrap can be removed only after all of its 
   assertRejected(following, { field: "<nil>", says: "this standby would become a second" });
   const sharding = { ready: "1/2", mapVersion: 1, shards: [], unrestored: [1] };
   const halfway = await removeWith({ clusterId: "5f0c", sharding });
-  assertRejected(halfway, { field: "<nil>", says: "spec.bootstrap is used only" });
+  assertRejected(halfway, { field: "<nil>", says: "spec.bootstrap can't change" });
   assert.equal((await removeWith({ sharding: { unrestored: null } })).type, "accepted");
+});
+
+test("a standby that is blocked before it has ever followed can stop being a standby", async () => {
+  await server().create({ paused: true, ...archiveSpecs.standby }, "blocked");
+  const removeWith = async (restore: object | null): Promise<Response> => {
+    const status = { blocked: ["RestoreBlocked"], restore };
+    await server().kube.patch(`${server().pathOf("blocked")}/status`, { status });
+    return await server().tryPatch("blocked", { spec: { bootstrap: null } });
+  };
+  const following = await removeWith({ mode: "Follow", request: "a" });
+  assertRejected(following, { field: "<nil>", says: "this standby would become a second" });
+  assert.equal((await removeWith(null)).type, "accepted");
 });
 
 /** Yields every CEL rule of a schema, with the path at which the API server reports it. */

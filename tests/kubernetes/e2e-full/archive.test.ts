@@ -1,104 +1,36 @@
 /** Continuous backups to a real S3 server: a lost namespace, a bad delete, and a standby. */
 import assert from "node:assert/strict";
-import { mkdtempDisposableSync, readFileSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
-import type { BackupStatus } from "@kvcluster/protocol";
-import type { Condition } from "../../../operator/src/model/index.ts";
-import { type S3Server, startS3Server } from "../../integration/harness/s3-server.test-kit.ts";
-import { mustRun } from "../harness/kube.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
-import { Store } from "../harness/store.test-kit.ts";
+import type { Store } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
+import { Bucket, isArchived, kubectlKv, putSecret, reports, WAIT } from "./bucket.test-kit.ts";
 import { LOAD_HINT, SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
 
-/** The IP address at which pods of the local test cluster reach this machine. */
-const HOST = "10.66.0.1";
 const LOST_MS_MAX = 10_000;
-const WAIT = { withinMs: 300_000, everyMs: 1_000 };
-const root = join(import.meta.dirname, "../../..");
 
-let s3: S3Server;
-let recoveryKey: { readonly recipient: string; readonly identity: string };
+let bucket: Bucket;
 const stage = setStage("archive", {
   withOperator: false,
   prepare: async ({ operator }) => {
     // Install the operator cluster-wide, as the test deletes the namespace and its Roles.
     await operator.install([]);
-    s3 = await startS3Server({ host: HOST, tls: true });
-    using directory = mkdtempDisposableSync(join(tmpdir(), "kv-recovery-"));
-    const file = join(directory.path, "key");
-    const tool = join(root, "node/src/bin/backup-tool.ts");
-    const { recipient } = JSON.parse(await mustRun(process.execPath, [tool, "keygen", file]));
-    recoveryKey = { recipient, identity: readFileSync(file, "utf8") };
+    bucket = await Bucket.start();
   },
 });
-after(() => s3?.stop());
+after(() => bucket?.s3.stop());
 
 function manifest(shards: number, archive?: object): object {
-  const bucket = { url: `s3://${s3.bucket}/e2e/${shards}`, endpoint: s3.endpoint, pathStyle: true };
-  const access = { credentialsSecret: "bucket", caConfigMap: "bucket" };
   return {
     ...SHARDED_SPEC,
     ...(shards > 1 && { ...sharding(shards, LOAD_HINT), replicas: 1 }),
-    backup: { s3: { ...bucket, ...access }, recoveryKeys: [recoveryKey.recipient] },
+    backup: bucket.backup(`${shards}`),
     ...(archive && { bootstrap: { restore: { archive } } }),
   };
 }
 
-async function putSecret(
-  { kube, namespace }: Store,
-  name: string,
-  stringData: object,
-): Promise<void> {
-  await kube.apply({ apiVersion: "v1", kind: "Secret", metadata: { name, namespace }, stringData });
-  // Annotate the pods, which makes the kubelet refresh their mounted Secrets at once.
-  const mark = `e2e/secret=${Date.now()}`;
-  await kube.kubectl(["-n", namespace, "annotate", "pods", "--all", "--overwrite", mark]);
-}
-
-function giveRecoveryKey(store: Store): Promise<void> {
-  return putSecret(store, "store-recovery-key", { "recovery-key": recoveryKey.identity });
-}
-
-/** Recreates the namespace empty, except for the credentials of the backup bucket. */
-async function newSite(namespace = stage().namespace): Promise<Store> {
-  const { kube } = stage();
-  await stage().emptyNamespace(namespace);
-  await stage().makeNamespace(namespace);
-  const data = { "ca.crt": readFileSync(s3.caFile, "utf8") };
-  const metadata = { name: "bucket", namespace };
-  await kube.apply({ apiVersion: "v1", kind: "ConfigMap", metadata, data });
-  const store = new Store(kube, namespace, "store");
-  await putSecret(store, "bucket", s3.credentials);
-  return store;
-}
-
-async function reports(store: Store, type: Condition["type"], pattern: RegExp): Promise<void> {
-  const probe = async (): Promise<true | NotYet> => {
-    const { status, reason, message } = (await store.condition(type)) ?? {};
-    const text = `${status} ${reason}: ${message}`;
-    return pattern.test(text) || new NotYet(text);
-  };
-  await becomes(`${type} matches ${pattern}`, probe, WAIT);
-}
-
-async function isArchived(store: ShardedStore, timeMs: number): Promise<void> {
-  const probe = async (): Promise<true | NotYet> => {
-    const { periods } = await store.ask<BackupStatus>("/backup");
-    return (periods.at(-1)?.to.timeMs ?? 0) >= timeMs || new NotYet(JSON.stringify(periods));
-  };
-  await becomes("the archive has caught up", probe, WAIT);
-}
-
-async function kubectlKv({ name, namespace }: Store, ...words: readonly string[]): Promise<string> {
-  using directory = mkdtempDisposableSync(join(tmpdir(), "kv-plugin-"));
-  const plugin = join(directory.path, "kubectl-kv");
-  symlinkSync(join(root, "cli/bin/kv.js"), plugin);
-  return await mustRun(plugin, [...words, name, "-n", namespace, "--yes"], {
-    timeoutMs: WAIT.withinMs,
-  });
+function newSite(namespace = stage().namespace): Promise<Store> {
+  return bucket.newSite(stage(), namespace);
 }
 
 type Hashes = Readonly<Record<string, string>>;
@@ -118,16 +50,16 @@ async function loseNamespace(context: TestContext, shards: number): Promise<Shar
     (await lost.ask("/")).writes > before + 300 || new NotYet("too few");
   await becomes("the load continues", hasWritten, WAIT);
   // As in a real disaster, the nodes upload nothing while they stop.
-  s3.proxy.fault = "down";
+  bucket.s3.proxy.fault = "down";
   const lostAtMs = Date.now();
   const writes = await lost.ask<readonly Write[]>("/writes");
   const site = await newSite();
-  s3.proxy.fault = null;
+  bucket.s3.proxy.fault = null;
 
   await site.create({ ...manifest(shards) });
   await reports(site, "Degraded", /^True RestoreFailed: pod store-plan: \w*KEY/);
   assert.deepEqual(await site.pods(), []);
-  await giveRecoveryKey(site);
+  await bucket.giveRecoveryKey(site);
   const restored = await ShardedStore.create(stage(), manifest(shards));
   const hashes = await restored.ask<Hashes>("/hashes");
   const missing = writes.filter(({ key, hash }) => hashes[key] !== hash);
@@ -147,7 +79,7 @@ async function undoDelete(store: ShardedStore, shards: number): Promise<ShardedS
   assert.deepEqual(await store.ask("/hashes"), {});
   await store.ask("/fill/2");
   await isArchived(store, deletedAtMs);
-  await giveRecoveryKey(await newSite());
+  await bucket.giveRecoveryKey(await newSite());
   const restored = await ShardedStore.create(stage(), manifest(shards, { toTime }));
   assert.deepEqual(await restored.ask("/hashes"), before);
   await restored.change({ bootstrap: { restore: null } });
@@ -171,13 +103,13 @@ async function breakCredentials(store: ShardedStore): Promise<void> {
   assert.deepEqual(failures, []);
   await store.kubectl("delete", "secret", "bucket");
   await parent.killLeader();
-  await putSecret(parent, "bucket", s3.credentials);
+  await putSecret(parent, "bucket", bucket.s3.credentials);
   await reports(parent, "Archiving", /^True/);
 }
 
 async function switchOver(primary: ShardedStore, shards: number, promote: string): Promise<void> {
   const standby = await newSite(`${stage().namespace}-standby`);
-  await giveRecoveryKey(standby);
+  await bucket.giveRecoveryKey(standby);
   await standby.create({ ...manifest(shards, { follow: true }) });
   await reports(standby, "Ready", /^True Standby/);
   await assert.rejects(standby.change({ bootstrap: { restore: null } }), /second primary/);

@@ -46,6 +46,12 @@ export class ShardedStore {
     parent: Store = stage.store("store"),
   ): Promise<ShardedStore> {
     await parent.create({ ...SHARDED_SPEC, ...spec });
+    return await ShardedStore.attach(stage, parent);
+  }
+
+  /** Starts the load of a KVCluster that something else has created, and waits until it's Ready. */
+  static async attach(stage: Stage, parent: Store): Promise<ShardedStore> {
+    await parent.createAccount("load");
     const load = await ProgramPod.start(parent, {
       name: "load",
       image: stage.images.node,

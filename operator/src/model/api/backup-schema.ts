@@ -203,7 +203,8 @@ export const archiveRestoreSchema = Type.Object(
     promote: Type.Optional(
       oneOf(
         "Starts a standby's nodes. `Planned` waits until the primary is demoted, and loses " +
-          "nothing. `Forced` loses the writes that aren't archived.",
+          "nothing. `Forced` loses the writes that aren't archived. The annotation " +
+          "`kvcluster.io/promote` does the same.",
         { values: ["Planned", "Forced"] },
       ),
     ),

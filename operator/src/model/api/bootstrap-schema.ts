@@ -82,7 +82,7 @@ export const bootstrapSchema = Type.Object(
   { restore: Type.Optional(restore) },
   {
     description:
-      "Used only when the store is created. Immutable afterwards, except that a finished " +
-      "restore from an archive can be removed.",
+      "Used only when the store is created. Afterwards it's ignored, and can be changed or " +
+      "removed.",
   },
 );

@@ -73,16 +73,18 @@ const root = Type.Object(
       {
         rule:
           "!has(self.status) || !has(self.status.clusterId) || " +
-          "self.spec.bootstrap == oldSelf.spec.bootstrap || " +
-          "(!has(self.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive) && " +
-          "!(has(self.status.sharding) && has(self.status.sharding.unrestored)))",
+          "!has(self.status.sharding) || !has(self.status.sharding.unrestored) || " +
+          "self.spec.bootstrap == oldSelf.spec.bootstrap",
         message:
-          "spec.bootstrap is used only when the store is created: put the former value back (to " +
-          "restore a backup, create a new KVCluster)",
+          "spec.bootstrap can't change between the restores of two shards: wait until the store " +
+          "is Ready, or delete the KVCluster and its volume claims to start over",
       },
       {
+        // A standby that is blocked before its first plan, as by old volumes, has never followed.
         rule:
-          "has(self.spec.shardOf) || (has(self.status) && has(self.status.clusterId)) || " +
+          "has(self.spec.shardOf) || (has(self.status) && (has(self.status.clusterId) || " +
+          "(!has(self.status.restore) && has(self.status.blocked) && " +
+          "'RestoreBlocked' in self.status.blocked))) || " +
           `!(${follows("oldSelf")}) || (${follows("self")})`,
         message:
           "this standby would become a second primary: keep follow, and set " +

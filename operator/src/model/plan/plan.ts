@@ -7,6 +7,7 @@
 import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
 import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./children/children.ts";
+import { withEffectiveSpec } from "./facts/effective-spec.ts";
 import { type Facts, factsOf, isOutdated } from "./facts/facts.ts";
 import { withInheritedStatus } from "./facts/recreation.ts";
 import { requeueMs } from "./limits.ts";
@@ -36,7 +37,7 @@ export function createPlanner(
   planChildren: ChildrenPlanner,
 ): (observed: Observed, defaults: OperatorDefaults) => Plan {
   return (everything, defaults) => {
-    const observed = withInheritedStatus(withCurrentGeneration(everything));
+    const observed = withEffectiveSpec(withInheritedStatus(withCurrentGeneration(everything)));
     const { cluster } = observed;
     if (cluster.metadata.deletionTimestamp !== undefined) {
       const status = cluster.status ?? {};

@@ -45,10 +45,11 @@ export function whyVolumesBlock(observed: Observed, restore: ArchiveRestore): st
     ? "a standby never starts on the volumes of an earlier store, which may be outdated"
     : "the volumes of an earlier store exist, so the archive can't be restored";
   const discard = `To ${restore.follow ? "follow" : "restore"} the archive, delete them`;
-  // Advise how to keep the old data. A standby must be recreated, as it can't unset `follow`.
-  const keep = restore.follow
-    ? "delete the KVCluster with --cascade=orphan, and create it without spec.bootstrap"
-    : "remove spec.bootstrap";
+  // The CRD doesn't let a standby unset `follow` once it has begun to follow.
+  const keep =
+    restore.follow && observed.cluster.status?.restore !== undefined
+      ? "delete the KVCluster with --cascade=orphan, and create it without spec.bootstrap"
+      : "remove spec.bootstrap";
   const other = isShard(observed.cluster) ? "" : `. To start with their data instead, ${keep}`;
   return `${problem}. ${discard}: ${deletion(observed, objects)}${other}`;
 }

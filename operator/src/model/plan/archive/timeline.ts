@@ -2,6 +2,7 @@
 import { type BackupStatus, describeTimeline } from "@kvcluster/protocol";
 import type { ArchiveStatus, RestoreStatus } from "../../api/types.ts";
 import type { ArchiveRestore } from "../../desired/archive/location.ts";
+import { PROMOTE_ANNOTATION } from "../../names.ts";
 import { formatTime } from "../../time.ts";
 
 /** How long a status condition keeps reporting that the backup history has forked. */
@@ -13,7 +14,7 @@ export function timelineAdvice({ follow }: ArchiveRestore, error: string): strin
   if (/TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(error)) return `. The field is ${FIELD}.timeline`;
   if (!/TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(error)) return "";
   return follow
-    ? `. To keep following, remove ${FIELD}.promote`
+    ? `. To keep following, remove ${FIELD}.promote and the annotation ${PROMOTE_ANNOTATION}`
     : `. For a standby, set ${FIELD} to {follow: true}, and for an explicit restore to {}`;
 }
 

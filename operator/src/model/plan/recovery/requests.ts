@@ -7,6 +7,7 @@ import { canonicalJson } from "../../desired/stable-hash.ts";
 import { paths } from "../../names.ts";
 import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
+import { whyHibernated } from "../facts/effective-spec.ts";
 import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
@@ -75,7 +76,7 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
 
 function admit(facts: Facts, request: KVRestore): Verdict {
   if (facts.cluster.spec.replicas === 0) {
-    const message = "spec.replicas is 0: start the nodes first; nothing was changed";
+    const message = `${whyHibernated(facts.cluster)}: start the nodes first; nothing was changed`;
     return { phase: "Failed", reason: "Hibernated", message };
   }
   const rejection = facts.isRolledBack ? null : checkQuorum(facts, request);

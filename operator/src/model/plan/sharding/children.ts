@@ -93,7 +93,7 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
     cluster.status?.clusterId === undefined && live?.spec.bootstrap.restore?.archive !== undefined;
   const isUnrestored = isUndecided || sharding.unrestored.includes(number);
   const fromBackup = restore !== undefined && isUnrestored ? { restore } : {};
-  // `spec.bootstrap` is immutable once the shard has a cluster ID.
+  // Leave `spec.bootstrap` as it is once the shard has a cluster ID, as it has no effect then.
   const bootstrap = live?.status?.clusterId === undefined ? fromBackup : live.spec.bootstrap;
   const shardOf = {
     name,

@@ -5,6 +5,7 @@ import { isShard } from "../../store.ts";
 import { archiveAdvice, lostShardAdvice } from "../archive/advice.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { isEndpoint, whyWritesAreRejected } from "../facts/availability.ts";
+import { whyHibernated } from "../facts/effective-spec.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
 import { whyRecoveryIsRequired } from "../facts/lost-quorum.ts";
@@ -28,7 +29,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   if (spec.replicas === 0) {
     return unavailable(
       "Hibernated",
-      "spec.replicas is 0: the nodes are stopped and their data is kept",
+      `${whyHibernated(facts.cluster)}: the nodes are stopped and their data is kept`,
     );
   }
   if (facts.recovery !== null) return unavailable("Recovering", describeRecovery(facts.recovery));
