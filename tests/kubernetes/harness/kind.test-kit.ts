@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ADMISSION_PLUGIN, hasAdmissionPlugin } from "./admission.test-kit.ts";
 import { mustRun, run } from "./kube.test-kit.ts";
 import { reportDirectory } from "./report.test-kit.ts";
 
@@ -36,7 +37,7 @@ export async function reachKind(): Promise<void> {
   }
   const kubeconfig = join(reportDirectory, "kubeconfig");
   process.env["KUBECONFIG"] = kubeconfig;
-  if (existsSync(kubeconfig) && (await areNodesReady(0))) return;
+  if (existsSync(kubeconfig) && (await areNodesReady(0)) && (await hasAdmissionPlugin())) return;
   mkdirSync(reportDirectory, { recursive: true });
   const cluster = ["--name", NAME, "--kubeconfig", kubeconfig];
   if ((await kind(["get", "clusters"])).split("\n").includes(NAME)) {
@@ -46,8 +47,10 @@ export async function reachKind(): Promise<void> {
     const config = join(import.meta.dirname, "kind.yaml");
     await kind(["create", "cluster", ...cluster, "--config", config]);
   }
-  if (await areNodesReady(300)) return;
-  throw new Error(`The nodes aren't ready. Run \`kind delete cluster --name ${NAME}\` and retry`);
+  const advice = `Run \`kind delete cluster --name ${NAME}\` and retry`;
+  if (!(await areNodesReady(300))) throw new Error(`The nodes aren't ready. ${advice}`);
+  if (await hasAdmissionPlugin()) return;
+  throw new Error(`The cluster lacks the admission plugin ${ADMISSION_PLUGIN}. ${advice}`);
 }
 
 async function areNodesReady(withinSeconds: number): Promise<boolean> {

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { requireLab } from "../../../scripts/lab.ts";
+import { ADMISSION_PLUGIN, hasAdmissionPlugin } from "./admission.test-kit.ts";
 import { mustRun, run } from "./kube.test-kit.ts";
 
 /** A cold `lab install` builds Kubernetes from source on two cores. */
@@ -12,6 +13,7 @@ const UP_MS = 10 * 60_000;
 const FAULT_MS = 3 * 60_000;
 const KUBELET_POLL_MS = 500;
 const NODES = 3;
+const PROMETHEUS_OPERATOR = "github.com/prometheus-operator/prometheus-operator";
 /** How long to wait for Ready Kubernetes nodes, since one may have just been powered on. */
 const NODES_READY_S = 60;
 
@@ -24,12 +26,12 @@ function kubeconfig(): string {
   return join(labHome(), "run/admin.kubeconfig");
 }
 
-/** Installs and starts the lab unless it's running, and sets KUBECONFIG and PATH. */
+/** Installs and starts the lab unless it runs as the tests need it. Sets KUBECONFIG and PATH. */
 export async function reachLab(): Promise<void> {
   const lab = requireLab();
   process.env["KUBECONFIG"] = kubeconfig();
   process.env["PATH"] = `${join(labHome(), "bin")}:${process.env["PATH"]}`;
-  if (await isLabWhole()) return;
+  if ((await isLabWhole()) && (await hasAdmissionPlugin())) return;
   if (!existsSync(labHome())) console.log("Installing the lab");
   // Does nothing if the lab is installed, and waits if another process is installing it.
   await mustRun(lab, ["install"], { timeoutMs: INSTALL_MS });
@@ -48,7 +50,8 @@ async function isLabWhole(): Promise<boolean> {
 export async function bringUpLab(command: string): Promise<void> {
   await mustRun(command, ["down"], { timeoutMs: FAULT_MS });
   // Unsets KUBECONFIG, or the CSI provisioner would connect to the cluster that it names.
-  const up = ["-u", "KUBECONFIG", command, "up", "--nodes", `${NODES}`];
+  const variables = ["-u", "KUBECONFIG", `LAB_ADMISSION=${ADMISSION_PLUGIN}`];
+  const up = [...variables, command, "up", "--nodes", `${NODES}`];
   let isStarting = true;
   const started = mustRun("env", up, { timeoutMs: UP_MS }).finally(() => {
     isStarting = false;
@@ -82,14 +85,16 @@ function hasKubeletExited(index: string): boolean {
   return !existsSync(`/proc/${pid}/exe`);
 }
 
-/**
- * Installs a Prometheus in the local test cluster (the lab). It first fetches the sources of
- * prometheus-operator, because the installation reads the CRDs from them.
- */
-export async function addPrometheusToLab(): Promise<void> {
+/** Fetches the Go module of the lab's prometheus-operator. @returns the directory of its CRDs */
+export async function fetchPrometheusDefinitions(): Promise<string> {
   const cwd = join(dirname(requireLab()), "tools/prometheus-operator");
-  const operator = "github.com/prometheus-operator/prometheus-operator";
-  await mustRun("go", ["mod", "download", operator], { cwd, timeoutMs: UP_MS });
+  const download = ["mod", "download", "-json", PROMETHEUS_OPERATOR];
+  const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/local/go/bin` };
+  const { Dir } = JSON.parse(await mustRun("go", download, { cwd, env, timeoutMs: UP_MS }));
+  return join(Dir, "example/prometheus-operator-crd");
+}
+
+export async function addPrometheusToLab(): Promise<void> {
   await labMust(["addon", "prometheus"], UP_MS);
 }
 

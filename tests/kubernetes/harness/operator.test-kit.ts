@@ -1,6 +1,7 @@
 /** Installs the operator as a platform engineer would, and lets tests kill, scale or upgrade it. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { createNamespace } from "./admission.test-kit.ts";
 import type { Images } from "./images.test-kit.ts";
 import {
   describePod,
@@ -42,7 +43,8 @@ export class Operator {
   /** Runs `helm install` with the flags in `values`, and waits for both replicas to be ready. */
   async install(values: readonly string[] = []): Promise<void> {
     const definition = (await this.noteDefinition()) ? ["--set", "crds.create=false"] : [];
-    await this.#helm("install", [...values, ...definition, "--create-namespace"]);
+    await createNamespace(this.namespace);
+    await this.#helm("install", [...values, ...definition]);
     await this.isReady();
   }
 

@@ -3,11 +3,7 @@ import { join } from "node:path";
 import type { Kube } from "./kube.test-kit.ts";
 import { addPrometheusToLab } from "./lab.test-kit.ts";
 import { chooseProvider } from "./provider.test-kit.ts";
-import { becomes, isEstablished, NotYet } from "./waiting.test-kit.ts";
-
-const RELEASES = "https://github.com/prometheus-operator/prometheus-operator/releases";
-const CRDS = `${RELEASES}/download/v0.85.0/stripped-down-crds.yaml`;
-const CRD_API = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+import { becomes, NotYet } from "./waiting.test-kit.ts";
 
 export class Prometheus {
   readonly #kube: Kube;
@@ -23,10 +19,6 @@ export class Prometheus {
     if (chooseProvider() === "lab") {
       await addPrometheusToLab();
       return new Prometheus(kube, "monitoring", "prometheus-lab-0");
-    }
-    await kube.kubectl(["apply", "--server-side", "-f", CRDS]);
-    for (const plural of ["prometheuses", "servicemonitors", "prometheusrules"]) {
-      await isEstablished(plural, () => kube.get(`${CRD_API}/${plural}.monitoring.coreos.com`));
     }
     await kube.kubectl(["apply", "-f", join(import.meta.dirname, "prometheus.yaml")]);
     const prometheus = new Prometheus(kube, "e2e-prometheus", "prometheus-e2e-0");
@@ -46,7 +38,7 @@ export class Prometheus {
     return JSON.parse(await this.#kube.fromPod(this.#pod, `/api/v1${path}`)).data;
   }
 
-  /** Removes Prometheus, but keeps its CRDs for the monitoring tests in tests/kubernetes/api. */
+  /** Removes Prometheus, but keeps its CRDs, which every test has. */
   async remove(): Promise<void> {
     await this.#kube.kubectl(["delete", "namespace", this.#pod.namespace, "--wait=false"]);
   }

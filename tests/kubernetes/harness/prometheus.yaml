@@ -1,5 +1,5 @@
 # prometheus-operator and a Prometheus that selects every ServiceMonitor and PrometheusRule.
-# The version of the CRDs is in prometheus.test-kit.ts.
+# The version of the CRDs is in provider.test-kit.ts.
 apiVersion: v1
 kind: Namespace
 metadata: { name: e2e-prometheus }

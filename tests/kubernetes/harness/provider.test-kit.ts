@@ -6,9 +6,18 @@
  */
 import { resolve } from "node:path";
 import { findLab } from "../../../scripts/lab.ts";
+import { ADMISSION_PLUGIN, hasAdmissionPlugin } from "./admission.test-kit.ts";
 import { reachKind } from "./kind.test-kit.ts";
 import { mustRun } from "./kube.test-kit.ts";
-import { reachLab } from "./lab.test-kit.ts";
+import { fetchPrometheusDefinitions, reachLab } from "./lab.test-kit.ts";
+
+const RELEASES = "https://github.com/prometheus-operator/prometheus-operator/releases";
+const PUBLISHED_DEFINITIONS = `${RELEASES}/download/v0.85.0/stripped-down-crds.yaml`;
+/** The CRDs of prometheus-operator that the operator and its chart create objects of. */
+export const MONITORING_DEFINITIONS = [
+  "crd/servicemonitors.monitoring.coreos.com",
+  "crd/prometheusrules.monitoring.coreos.com",
+];
 
 export type Provider = "lab" | "kind" | "external";
 
@@ -26,6 +35,11 @@ export async function reachKubernetes(): Promise<void> {
   for (const name of Object.keys(process.env)) {
     if (name.startsWith("HELM_KUBE")) delete process.env[name];
   }
+  await reachProvider();
+  await provideMonitoringDefinitions();
+}
+
+async function reachProvider(): Promise<void> {
   switch (chooseProvider()) {
     case "lab":
       return await reachLab();
@@ -33,6 +47,18 @@ export async function reachKubernetes(): Promise<void> {
       return await reachKind();
     case "external":
       process.env["KUBECONFIG"] = resolve(process.env["E2E_KUBECONFIG"] ?? "");
-      await mustRun("kubectl", ["get", "--raw", "/readyz"]);
+      if (await hasAdmissionPlugin()) return;
+      throw new Error(`Start the API server with --enable-admission-plugins=${ADMISSION_PLUGIN}`);
   }
+}
+
+/** Installs prometheus-operator's CRDs, unless they exist. */
+export async function provideMonitoringDefinitions(): Promise<void> {
+  const get = ["get", ...MONITORING_DEFINITIONS, "--ignore-not-found", "-o", "name"];
+  const found = (await mustRun("kubectl", get)).trim().split("\n");
+  if (found.length === MONITORING_DEFINITIONS.length) return;
+  const isLab = chooseProvider() === "lab";
+  const source = isLab ? await fetchPrometheusDefinitions() : PUBLISHED_DEFINITIONS;
+  await mustRun("kubectl", ["apply", "--server-side", "-f", source]);
+  await mustRun("kubectl", ["wait", "--for=condition=Established", "--timeout=60s", "-f", source]);
 }

@@ -4,6 +4,7 @@
  */
 import { isIPv6 } from "node:net";
 import { after, afterEach, before, type TestContext } from "node:test";
+import { restrictedNamespace } from "./admission.test-kit.ts";
 import { type Images, provideImages } from "./images.test-kit.ts";
 import { Kube, type KubeItem } from "./kube.test-kit.ts";
 import { undoAll } from "./lab.test-kit.ts";
@@ -54,11 +55,7 @@ export class Stage {
   async makeNamespace(name: string): Promise<void> {
     await removeNamespace(this.kube, name);
     this.#namespaces.push(name);
-    const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
-    await this.kube.apply(
-      { apiVersion: "v1", kind: "Namespace", metadata: { name, labels } },
-      await metricsPolicy(this.kube, name),
-    );
+    await this.kube.apply(restrictedNamespace(name), await metricsPolicy(this.kube, name));
   }
 
   /** Starts to delete a namespace, and returns once nothing runs in it. */
