@@ -72,7 +72,6 @@ function whyNoControlGroups(): string | null {
 /** All test suites in starting order. Slow ones come first, so that none is left for the end. */
 export const suites: readonly Suite[] = [
   { name: "e2e", tier: "e2e", lane: "kubernetes", fileMinutesMax: 30 },
-  // This suite runs after e2e, because it needs the prometheus-operator CRDs that e2e installs.
   { name: "kubernetes", tier: "e2e", lane: "kubernetes" },
 
   { name: "linearizability", tier: "test-integration" },

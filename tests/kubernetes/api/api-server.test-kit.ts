@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { after, before } from "node:test";
 import type { Json, JsonObject } from "../../../operator/src/model/index.ts";
+import { createNamespace } from "../harness/admission.test-kit.ts";
 import { deleteDefinitions, Kube } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { isEstablished } from "../harness/waiting.test-kit.ts";
@@ -49,7 +50,7 @@ export class ApiServer {
     for (const name of ["kvclusters.kvcluster.io", "kvrestores.kvcluster.io"]) {
       await isEstablished(name, () => kube.get(`${DEFINITIONS}/${name}`));
     }
-    await kube.kubectl(["create", "namespace", namespace]);
+    await createNamespace(namespace);
     return new ApiServer(kube, namespace, hadDefinition);
   }
 

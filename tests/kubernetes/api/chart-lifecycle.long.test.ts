@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { createNamespace } from "../harness/admission.test-kit.ts";
 import { deleteDefinitions, mustRun, run } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
@@ -41,7 +42,7 @@ before(async () => {
   await reachKubernetes();
   hadDefinition = await exists(definition);
   if (hadDefinition) ownedBefore = await annotationsOf(definition);
-  for (const name of [namespace, watched]) await kubectl(["create", "namespace", name]);
+  for (const name of [namespace, watched]) await createNamespace(name);
 });
 
 after(async () => {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readValues, valuesOf } from "../../../scripts/charts/values-reference.ts";
 import { draw, isLong } from "../../budget.test-kit.ts";
+import { createNamespace } from "../harness/admission.test-kit.ts";
 import { deleteDefinitions, mustRun } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import {
@@ -27,7 +28,7 @@ let hadDefinition = true;
 
 before(async () => {
   await reachKubernetes();
-  await kubectl(["create", "namespace", namespace]);
+  await createNamespace(namespace);
   // A pod is admitted only if its service account exists, and a dry run doesn't create it.
   for (const account of ["trial-kvcluster-operator", "kvc-operator", "ours"]) {
     await kubectl(["create", "serviceaccount", account, "-n", namespace]);
@@ -146,11 +147,7 @@ test("the chart requires image repositories, because there is no public default 
 });
 
 if (isLong) {
-  test("the chart's monitoring objects are accepted if their CRDs are installed", async (t) => {
-    if (!(await exists(["crd", "servicemonitors.monitoring.coreos.com"]))) {
-      t.skip("no prometheus-operator here: `lab addon prometheus` brings it");
-      return;
-    }
+  test("the chart's monitoring objects are accepted", async () => {
     const values = monitoringOptions;
     const text = await render({ helm: "helm", chart: operatorChart, namespace, values });
     assert.match(text, /runbook_url: https:\/\/wiki\.example\/runbooks\/KVClusterDegraded\.md/);

@@ -99,10 +99,7 @@ export class ChildrenStage {
   }
 
   static async arrive(): Promise<ChildrenStage> {
-    const server = await ApiServer.arrive("children");
-    const restricted = "pod-security.kubernetes.io/enforce=restricted";
-    await server.kube.kubectl(["label", "namespace", server.namespace, restricted]);
-    return new ChildrenStage(server);
+    return new ChildrenStage(await ApiServer.arrive("children"));
   }
 
   leave(): Promise<void> {

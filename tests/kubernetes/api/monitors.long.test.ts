@@ -28,7 +28,7 @@ async function create(name: string, spec: Json): Promise<KVCluster> {
   return decoded.cluster;
 }
 
-function inputsFor(cluster: KVCluster, areOffered: boolean): DesiredInputs {
+function inputsFor(cluster: KVCluster): DesiredInputs {
   return {
     cluster,
     image: "localhost/kvcluster/node:none",
@@ -36,7 +36,7 @@ function inputsFor(cluster: KVCluster, areOffered: boolean): DesiredInputs {
     voters: 3,
     issuer: { type: "unknown", why: "nobody asked" },
     defaults: { image: "none", operatorNamespace: "kvcluster-system", operatorLabels: {} },
-    capabilities: { serviceMonitor: areOffered, prometheusRule: areOffered },
+    capabilities: { serviceMonitor: true, prometheusRule: true },
   };
 }
 
@@ -51,19 +51,10 @@ async function apply(object: KubeObject): Promise<KubeObject> {
   return await server().kube.get<KubeObject & { metadata: never }>(pathOf(object));
 }
 
-async function monitorsOf(cluster: KVCluster): Promise<readonly KubeObject[]> {
-  const crd = "servicemonitors.monitoring.coreos.com";
-  const path = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${crd}`;
-  const areOffered = (await server().kube.find(path)) !== null;
-  const keys = [
-    ...(areOffered ? ["ServiceMonitor", "PrometheusRule"] : []).map(
-      (kind) => `${kind}/${cluster.metadata.name}`,
-    ),
-    `ConfigMap/${cluster.metadata.name}-dashboard`,
-  ];
-  return desiredChildren(inputsFor(cluster, areOffered)).filter((child) =>
-    keys.includes(childKey(child)),
-  );
+function monitorsOf(cluster: KVCluster): readonly KubeObject[] {
+  const { name } = cluster.metadata;
+  const keys = [`ServiceMonitor/${name}`, `PrometheusRule/${name}`, `ConfigMap/${name}-dashboard`];
+  return desiredChildren(inputsFor(cluster)).filter((child) => keys.includes(childKey(child)));
 }
 
 const specs: Readonly<Record<string, Json>> = {
@@ -74,15 +65,14 @@ const specs: Readonly<Record<string, Json>> = {
 };
 
 for (const [name, spec] of Object.entries(specs)) {
-  test(`with the "${name}" spec, the API server stores the monitoring objects exactly as the operator sends them`, async (t) => {
-    const monitors = await monitorsOf(await create(name, spec));
+  test(`with the "${name}" spec, the API server stores the monitoring objects exactly as the operator sends them`, async () => {
+    const monitors = monitorsOf(await create(name, spec));
     for (const intent of monitors) {
       const live = await apply(intent);
       assert.equal(differsFrom(intent, live), null, childKey(intent));
       const again = await apply(intent);
       assert.equal(again.metadata.resourceVersion, live.metadata.resourceVersion);
     }
-    if (monitors.length === 3) return;
-    t.skip("the dashboard only: `lab addon prometheus` brings the kinds of prometheus-operator");
+    assert.equal(monitors.length, 3);
   });
 }

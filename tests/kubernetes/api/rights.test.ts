@@ -27,6 +27,7 @@ import {
   type ReconcileOptions,
   reconcile,
 } from "../../../operator/src/reconcile/index.ts";
+import { createNamespace } from "../harness/admission.test-kit.ts";
 import { deleteDefinitions, run } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
@@ -38,12 +39,6 @@ const key = { namespace, name: "store" };
 const RELEASE = "trial-kvcluster-operator";
 const account = `system:serviceaccount:${namespace}:${RELEASE}`;
 const CRDS = "customresourcedefinitions.apiextensions.k8s.io";
-/** Third-party kinds that the operator uses if they're installed, with their API groups. */
-const optional = {
-  servicemonitors: ["ServiceMonitor", "monitoring.coreos.com"],
-  prometheusrules: ["PrometheusRule", "monitoring.coreos.com"],
-  certificates: ["Certificate", "cert-manager.io"],
-} as const;
 const life = new AbortController();
 /** The CRDs that these tests installed, because they didn't exist before. */
 const ours: string[] = [];
@@ -95,13 +90,12 @@ let granted: readonly Right[] = [];
 
 before(async () => {
   await reachKubernetes();
-  await kubectl(["create", "namespace", namespace]);
+  await createNamespace(namespace);
   for (const name of ["kvclusters.kvcluster.io", "kvrestores.kvcluster.io"]) {
     await provide(readFileSync(join(root, `crds/${name}.yaml`), "utf8"), name);
   }
-  for (const [plural, kind] of Object.entries(optional)) {
-    await provide(definitionOf(plural, kind), `${plural}.${kind[1]}`);
-  }
+  const certificates = definitionOf("certificates", ["Certificate", "cert-manager.io"]);
+  await provide(certificates, "certificates.cert-manager.io");
   granted = await provideRights();
   rights = await RecordedRights.start(account);
   const config = new KubeConfig();

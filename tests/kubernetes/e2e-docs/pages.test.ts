@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { createNamespace } from "../harness/admission.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import { API } from "../harness/store.test-kit.ts";
 import type { Application } from "./application.test-kit.ts";
@@ -41,6 +42,7 @@ async function removeOperator(run: PageRun): Promise<void> {
   await operator.forgetRights();
   await kube.kubectl(["delete", "namespace", operator.namespace, "--ignore-not-found"]);
   await kube.kubectl(["delete", "--ignore-not-found", "-f", join(directory, "../../crds")]);
+  await createNamespace(operator.namespace);
 }
 
 async function prepare(run: PageRun, start: Start): Promise<void> {

@@ -8,7 +8,6 @@ import { buildSync } from "esbuild";
 import { parse, stringify } from "yaml";
 import { choosePort } from "../../integration/harness/ports.test-kit.ts";
 import type { KubeItem } from "../harness/kube.test-kit.ts";
-import { Prometheus } from "../harness/prometheus.test-kit.ts";
 import type { Stage } from "../harness/stage.test-kit.ts";
 import { API, describeStatus } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
@@ -167,11 +166,9 @@ async function addKeyService(context: StepContext): Promise<void> {
   await changeSpec(context, spec);
 }
 
-async function addMonitoring(context: StepContext): Promise<void> {
+async function awaitMonitoring(context: StepContext): Promise<void> {
   const { kube, namespace } = context.stage;
   const api = "/apis/monitoring.coreos.com/v1";
-  // Install and remove Prometheus, which leaves behind the CRDs that this test needs.
-  if ((await kube.find(api)) === null) await (await Prometheus.install(kube)).remove();
   await becomes(
     "the operator has created the ServiceMonitor",
     () => kube.get(`${api}/namespaces/${namespace}/servicemonitors/store`),
@@ -270,7 +267,11 @@ export const steps: Readonly<Record<string, Step>> = {
   "run-backup-job": runBackupJob,
   "adopt-with-helm": adoptWithHelm,
   "add-key-service": addKeyService,
-  "add-monitoring": addMonitoring,
+  "await-monitoring": awaitMonitoring,
+  "allow-shared-zones": async (context) => {
+    await context.stage.store("store").allowSharedZones();
+    await settle(context);
+  },
   "audit-to-stdout": (context) => changeSpec(context, { settings: { audit: { file: "-" } } }),
   "delete-secret": shellStep((name) => `kubectl delete secret ${name}`),
   "delete-store": shellStep(

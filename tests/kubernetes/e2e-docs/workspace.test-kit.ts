@@ -17,6 +17,7 @@ import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import type { Environment } from "../../integration/local/launched.test-kit.ts";
 import { environment } from "../../integration/newcomer/newcomer.test-kit.ts";
+import { onePerZone } from "../harness/placement.test-kit.ts";
 import type { Stage } from "../harness/stage.test-kit.ts";
 import { TEST_SPEC } from "../harness/store.test-kit.ts";
 import { Terminal } from "./terminal.test-kit.ts";
@@ -27,6 +28,7 @@ const LINKED = ["Makefile", "charts", "crds", "local", "node", "node_modules", "
 /** The sample store enables these features up front, so docs tests need no rolling update. */
 const STORE_SPEC = {
   raft: TEST_SPEC.raft,
+  podTemplate: onePerZone("store"),
   etcd: { enabled: true },
   settings: { audit: { file: "/var/lib/kvcluster/audit.log" } },
 };

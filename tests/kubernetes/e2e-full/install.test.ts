@@ -9,6 +9,11 @@ import {
   SAMPLE_NAME,
   uninstall,
 } from "../e2e/steps/install.test-kit.ts";
+import { deleteDefinitions } from "../harness/kube.test-kit.ts";
+import {
+  MONITORING_DEFINITIONS,
+  provideMonitoringDefinitions,
+} from "../harness/provider.test-kit.ts";
 import { Reader, shellBlocks } from "../harness/readme.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import type { Store } from "../harness/store.test-kit.ts";
@@ -22,6 +27,8 @@ const stage = setStage("install", {
   prepare: async (it) => {
     store = it.store(SAMPLE_NAME);
     reader = await Reader.open(it.namespace);
+    // Only this file starts without prometheus-operator's CRDs.
+    await deleteDefinitions(...MONITORING_DEFINITIONS);
   },
 });
 after(() => reader?.leave());
@@ -37,6 +44,17 @@ test("after helm install, the unchanged sample store serves requests", {
   const { seconds } = await timed(() => installWithHelm(reader, stage().operator));
   const toServe = await createSample(reader, store);
   stage().measure(t, { "operator ready after s": seconds, "sample serves after s": toServe });
+});
+
+test("the running operator notices when prometheus-operator's CRDs are installed", {
+  timeout: 600_000,
+}, async () => {
+  await provideMonitoringDefinitions();
+  const api = `/apis/monitoring.coreos.com/v1/namespaces/${store.namespace}`;
+  for (const plural of ["servicemonitors", "prometheusrules"]) {
+    const find = (): Promise<unknown> => stage().kube.get(`${api}/${plural}/${store.name}`);
+    await becomes(`the store is among the ${plural}`, find, { withinMs: 240_000 });
+  }
 });
 
 test("the sample application reads and writes with its own token", {

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inflict, undo } from "../harness/lab.test-kit.ts";
 import { Load } from "../harness/load.test-kit.ts";
+import { evenOverZones } from "../harness/placement.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import type { Store } from "../harness/store.test-kit.ts";
 import { timed } from "../harness/waiting.test-kit.ts";
@@ -14,7 +15,7 @@ let store: Store;
 const stage = setStage("linearizable", {
   prepare: async (it) => {
     store = it.store("kv");
-    await store.create();
+    await store.create({ podTemplate: evenOverZones(store.name) });
     await store.settles();
   },
 });

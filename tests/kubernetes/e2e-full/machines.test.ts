@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { inflict, undo, undoAll } from "../harness/lab.test-kit.ts";
+import { evenOverZones } from "../harness/placement.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import type { Store } from "../harness/store.test-kit.ts";
 import { assertShortLoss, underLoad } from "../harness/under-load.test-kit.ts";
@@ -14,7 +15,7 @@ const stage = setStage("machines", {
     store = it.store("kv");
     // A disconnected leader is noticed only by this timeout, randomized up to twice as long. That
     // must fit into the deadline of a write (3 s), or a writer loses more than the one in flight.
-    await store.create({ raft: { electionTimeoutMs: 1_500 } });
+    await store.create({ raft: { electionTimeoutMs: 1_500 }, podTemplate: evenOverZones("kv") });
   },
 });
 beforeEach(async () => {

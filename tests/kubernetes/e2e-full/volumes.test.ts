@@ -125,7 +125,9 @@ test("setting a nonexistent storage class blocks the migration, and leaves all m
   assert.deepEqual([await memberIds(), await classes()], [members, before]);
 });
 
-test("members move to another storage class under load", { timeout: 900_000 }, async (t) => {
+test("members move to another storage class under load, once the extra member may share a zone", {
+  timeout: 900_000,
+}, async (t) => {
   const { kube } = stage();
   const [former] = await classes();
   const name = `${store.namespace}-copy`;
@@ -135,10 +137,20 @@ test("members move to another storage class under load", { timeout: 900_000 }, a
   const { elections, stats } = await underLoad(stage(), store, {
     act: async () => {
       await store.change({ storage: { storageClassName: name } });
+      await becomes(
+        "the status says why the extra member doesn't start",
+        async () => {
+          const { message = "" } = (await store.condition("Progressing")) ?? {};
+          return message.includes("anti-affinity") || new NotYet(message);
+        },
+        { withinMs: 240_000, everyMs: 1_000 },
+      );
+      await store.allowSharedZones();
       await store.settles(720_000);
     },
   });
   stage().measure(t, stats);
   assert.deepEqual(await classes(), [name, name, name]);
-  assert.equal(elections, 1);
+  // One for the rolling update, and one for the move.
+  assert.ok(elections <= 2, `${elections} elections`);
 });

@@ -8,6 +8,7 @@ import assert from "node:assert/strict";
 import { after, type TestContext, test } from "node:test";
 import { isLong } from "../../budget.test-kit.ts";
 import { Load } from "../harness/load.test-kit.ts";
+import { evenOverZones, onePerZone } from "../harness/placement.test-kit.ts";
 import type { Shell } from "../harness/pods.test-kit.ts";
 import { Prometheus } from "../harness/prometheus.test-kit.ts";
 import { Reader } from "../harness/readme.test-kit.ts";
@@ -40,7 +41,9 @@ const stage = setStage("journey", {
   prepare: async (it) => {
     store = it.store(SAMPLE_NAME);
     const monitoring = { serviceMonitor: { interval: "5s" } };
-    reader = await Reader.open(it.namespace, { ...TEST_SPEC, monitoring });
+    // Five members must share zones. The roll after that gives each member a zone of its own.
+    const podTemplate = evenOverZones(store.name);
+    reader = await Reader.open(it.namespace, { ...TEST_SPEC, monitoring, podTemplate });
     await store.createAccount("load");
   },
 });
@@ -84,7 +87,6 @@ if (isLong) {
   );
 
   step("scrape: Prometheus finds every pod and evaluates the alerts", async (t) => {
-    // On a new cluster, this installs Prometheus's CRDs, which the running operator must notice.
     const prometheus = await Prometheus.install(stage().kube);
     const { seconds } = await timed(() => checkScraped(prometheus, store));
     const alerts = await checkAlerts(prometheus, store);
@@ -115,7 +117,7 @@ step("scale: 3 → 5 → 3 members, without an election", async (t) => {
 });
 
 step("roll: every pod is replaced, with at most one election", async (t) => {
-  const { elections } = await observe(t, () => store.roll());
+  const { elections } = await observe(t, () => store.roll(onePerZone(store.name)));
   assert.ok(elections <= 1, `${elections} elections`);
 });
 

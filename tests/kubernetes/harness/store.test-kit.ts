@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { Condition, KVClusterStatus } from "../../../operator/src/model/index.ts";
 import { describePod, isReady, type Kube, type KubeItem, type Pod } from "./kube.test-kit.ts";
+import { evenOverZones, onePerZone } from "./placement.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
 export interface KVClusterItem extends KubeItem {
@@ -71,15 +72,20 @@ export class Store {
     return `${API}/namespaces/${this.namespace}/kvclusters/${this.name}`;
   }
 
-  /** Creates the store, and lets the service account `load` read and write `load/`. */
+  /**
+   * Creates the store, and lets the service account `load` read and write `load/`. Each member
+   * needs a zone of its own, unless `spec.podTemplate` has other placement rules.
+   */
   async create(spec: Readonly<Record<string, unknown>> = {}): Promise<void> {
     const { namespace, name } = this;
+    const own: object = spec["podTemplate"] ?? {};
+    const placement = "topologySpreadConstraints" in own ? {} : onePerZone(name);
     await this.createAccount("load");
     await this.kube.apply({
       apiVersion: "kvcluster.io/v1alpha1",
       kind: "KVCluster",
       metadata: { name, namespace },
-      spec: { ...TEST_SPEC, ...spec },
+      spec: { ...TEST_SPEC, ...spec, podTemplate: { ...placement, ...own } },
     });
   }
 
@@ -97,6 +103,11 @@ export class Store {
     await this.kube.patch(this.path, { spec });
   }
 
+  /** Relaxes the placement rules, so that a fourth pod can run. This starts a rolling update. */
+  async allowSharedZones(): Promise<void> {
+    await this.change({ podTemplate: { affinity: null, ...evenOverZones(this.name) } });
+  }
+
   /** Scales the store with kubectl, as a user would. */
   async scale(replicas: number): Promise<void> {
     const { namespace, name } = this;
@@ -110,10 +121,11 @@ export class Store {
   }
 
   /** Changes the pod template, and waits until all pods are replaced and the store has settled. */
-  async roll(): Promise<void> {
+  async roll(podTemplate: object = {}): Promise<void> {
     const pods = await this.uids();
     const { generation } = (await this.resource()).metadata;
-    await this.change({ podTemplate: { annotations: { "e2e/rolled": `${generation}` } } });
+    const annotations = { "e2e/rolled": `${generation}` };
+    await this.change({ podTemplate: { ...podTemplate, annotations } });
     await this.areRecreated(pods);
     await this.settles();
   }

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pause } from "../../../integration/harness/polling.test-kit.ts";
+import { evenOverZones } from "../../harness/placement.test-kit.ts";
 import { becomes, NotYet, timed } from "../../harness/waiting.test-kit.ts";
 import { stage, store } from "./fixture.ts";
 
@@ -113,7 +114,7 @@ test("a KVCluster that is deleted under Retain and recreated still has its data"
     "kv-peer",
     "kv-peer-certificates",
   ]);
-  await store().create();
+  await store().create({ podTemplate: evenOverZones(store().name) });
   const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready again s": seconds });
   assert.equal((await store().status()).clusterId, clusterId);

@@ -1,5 +1,6 @@
 /** Installs the operator and the sample store with the README's commands, and uninstalls. */
 import assert from "node:assert/strict";
+import { createNamespace } from "../../harness/admission.test-kit.ts";
 import { mustRun } from "../../harness/kube.test-kit.ts";
 import { type Operator, RELEASE } from "../../harness/operator.test-kit.ts";
 import { chooseProvider } from "../../harness/provider.test-kit.ts";
@@ -17,6 +18,7 @@ export async function installWithHelm(reader: Reader, operator: Operator): Promi
   const [helm = assert.fail("the README has no helm command")] = install;
   const crd = (await operator.noteDefinition()) ? ["--set", "crds.create=false"] : [];
   const images = chooseProvider() === "external" ? operator.imageFlags : [];
+  await createNamespace(operator.namespace);
   await reader.type([[helm, ...crd, ...images].join(" ")]);
   await operator.isReady();
 }
