@@ -26,6 +26,7 @@ import {
   SAMPLE_NAME,
   uninstall,
 } from "./steps/install.test-kit.ts";
+import { createInOneZone, PLATFORM_CHECKS } from "./steps/platform.test-kit.ts";
 import { checkAlerts, checkScraped } from "./steps/scrape.test-kit.ts";
 
 const STEP_MS = 10 * 60_000;
@@ -94,6 +95,15 @@ if (isLong) {
     await prometheus.remove();
   });
 }
+
+step("platform: a second store meets the cluster's rules", async (t) => {
+  const single = stage().store("single");
+  await createInOneZone(single);
+  for (const [name, check] of Object.entries(PLATFORM_CHECKS)) {
+    await t.test(name, () => check(single));
+  }
+  await single.delete();
+});
 
 step("start the workload", async () => {
   load = await Load.start(store, { image: stage().images.client, isPlanned: true });
