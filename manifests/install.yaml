@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 102fe668cc10a6d0d249e001526ccf21
+# chart 187b3a25d73db9e95f36ee6932c950e1
 ---
 apiVersion: v1
 kind: Namespace
@@ -3077,6 +3077,7 @@ rules:
       - get
       - create
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:
@@ -3106,6 +3107,7 @@ rules:
       - watch
       - create
       - patch
+      - delete
   - apiGroups:
       - policy
     resources:
@@ -3164,6 +3166,7 @@ rules:
       - list
       - create
       - patch
+      - delete
   - apiGroups:
       - events.k8s.io
     resources:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 102fe668cc10a6d0d249e001526ccf21
+# chart 187b3a25d73db9e95f36ee6932c950e1
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -1,7 +1,8 @@
 {{/*
 What the operator may do where KVClusters live: one rule for each kind, with the verbs that it uses
 and no other (operator/src/kube makes these calls; tests/kubernetes/api/rights.test.ts compares). A
-server-side apply needs patch, and create when there is nothing yet.
+server-side apply needs patch, and create when there is nothing yet. Changing an object's
+owners needs delete where the admission plugin OwnerReferencesPermissionEnforcement is on.
 */}}
 {{- define "kvcluster-operator.rules" -}}
 # The desired state. Written: only those that it creates for the shards of another one.
@@ -40,9 +41,11 @@ server-side apply needs patch, and create when there is nothing yet.
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, create, patch, delete]
 # By name only: no list and no watch, so that no secret of others is ever seen in passing.
+# Never deleted. OwnerReferencesPermissionEnforcement requires delete to change their owner, as
+# storage.retention.whenDeleted does. Without that plugin, patch alone can have a Secret deleted.
 - apiGroups: [""]
   resources: [secrets]
-  verbs: [get, create, patch]
+  verbs: [get, create, patch, delete]
 # Deleted only when the headless one was made with an address, which cannot be taken from it.
 - apiGroups: [""]
   resources: [services]
@@ -51,9 +54,10 @@ server-side apply needs patch, and create when there is nothing yet.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [list, watch, create, patch, delete]
+# Never deleted. Adopting one that an earlier KVCluster left changes its owner.
 - apiGroups: [""]
   resources: [serviceaccounts]
-  verbs: [list, watch, create, patch]
+  verbs: [list, watch, create, patch, delete]
 # Deleted with a shard, like its StatefulSet, headless Service and ConfigMap.
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
@@ -71,10 +75,10 @@ server-side apply needs patch, and create when there is nothing yet.
 - apiGroups: [monitoring.coreos.com]
   resources: [prometheusrules]
   verbs: [list, watch, create, patch, delete]
-# Only if a KVCluster has the TLS mode CertManager.
+# Only if a KVCluster has the TLS mode CertManager. Never deleted, but adopted like ServiceAccounts.
 - apiGroups: [cert-manager.io]
   resources: [certificates]
-  verbs: [list, create, patch]
+  verbs: [list, create, patch, delete]
 # Patched: the count of a repeated Event. Listed: only they explain why a pod was rejected.
 - apiGroups: [events.k8s.io]
   resources: [events]

@@ -6,6 +6,7 @@
  */
 import { createHash } from "node:crypto";
 import { at, listOf, textOf } from "../../src/kube/client/decode-json.ts";
+import { resources } from "../../src/kube/client/resources.ts";
 import { saveStatus } from "../../src/model/api/saved-status.ts";
 import { canonicalJson } from "../../src/model/desired/stable-hash.ts";
 import type {
@@ -20,6 +21,7 @@ import type {
 import { generationOfTemplate, RESTART_ANNOTATION, SHARD_LABEL } from "../../src/model/names.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { makeCluster } from "../model/plan.ts";
+import { admitApply, admitOwnerChange } from "./admission.ts";
 import { SimCertificates } from "./certificates.ts";
 import { SimKubeError } from "./error.ts";
 import { SimKubernetes, type SimPod } from "./kubernetes.ts";
@@ -377,6 +379,7 @@ export class World {
         this.#orphanStatefulSet(action.uid);
         break;
       case "setOwned":
+        admitOwnerChange(action.kind === "Secret" ? resources.secret : resources.claim);
         this.#setOwned(action);
         break;
       case "deletePod":
@@ -428,6 +431,7 @@ export class World {
     const rejection = this.forbid(intent);
     if (rejection !== null) throw new SimKubeError("forbidden", rejection);
     const object = storedQuantity(this.webhook(intent));
+    admitApply(object, this.children.get(keyOf(object)));
     if (this.recovery.apply(object)) return;
     if (object.kind === "Pod") this.restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {

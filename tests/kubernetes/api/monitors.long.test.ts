@@ -82,7 +82,7 @@ for (const [name, spec] of Object.entries(specs)) {
       const again = await apply(intent);
       assert.equal(again.metadata.resourceVersion, live.metadata.resourceVersion);
     }
-    if (monitors.length === 3) return;
+    if (monitors.some(({ kind }) => kind === "ServiceMonitor")) return;
     t.skip("the dashboard only: `lab addon prometheus` brings the kinds of prometheus-operator");
   });
 }

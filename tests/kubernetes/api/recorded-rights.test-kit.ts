@@ -41,6 +41,8 @@ export class RecordedRights {
   readonly used: Set<Right> = new Set();
   /** The permissions whose requests were rejected with 403. */
   readonly rejected: Set<string> = new Set();
+  /** The permissions that only the admission plugin OwnerReferencesPermissionEnforcement checks. */
+  readonly usedForOwners: Set<Right> = new Set();
   readonly #account: string;
   readonly #upstream: number;
   readonly #proxy: ChildProcess;
@@ -106,7 +108,7 @@ export class RecordedRights {
     if (method === "PATCH" && status === 201) this.used.add(right.replace("patch ", "create "));
   }
 
-  /** Records the extra RBAC permission that setting an owner reference needs on some clusters. */
+  /** Records the extra RBAC permissions that setting an owner reference needs on some clusters. */
   #noteOwners(request: IncomingMessage): void {
     let body = "";
     request.on("data", (chunk: Buffer) => {
@@ -114,7 +116,11 @@ export class RecordedRights {
     });
     request.on("end", () => {
       const isBlocking = body.includes('"blockOwnerDeletion":true');
-      if (isBlocking) this.used.add("update kvcluster.io/kvclusters/finalizers");
+      if (isBlocking) this.usedForOwners.add("update kvcluster.io/kvclusters/finalizers");
+      const right = rightOf(request.method ?? "GET", request.url ?? "/");
+      if (right?.startsWith("patch ") && body.includes('"ownerReferences":')) {
+        this.usedForOwners.add(right.replace("patch ", "delete "));
+      }
     });
   }
 }

@@ -405,5 +405,12 @@ test("the operator can acquire, renew and release the Lease", { timeout: 60_000 
 
 test("no request was forbidden, and every permission that the chart grants was used", () => {
   assert.deepEqual([...rights.rejected], []);
-  assert.deepEqual([...rights.used].sort(), [...new Set(granted)].sort());
+  const needed = new Set([...rights.used, ...rights.usedForOwners]);
+  assert.deepEqual([...needed].sort(), [...new Set(granted)].sort());
+});
+
+test("the operator deletes no Secret, ServiceAccount or Certificate, although it may", () => {
+  for (const resource of ["/secrets", "/serviceaccounts", "cert-manager.io/certificates"]) {
+    assert.equal(rights.used.has(`delete ${resource}`), false, resource);
+  }
 });

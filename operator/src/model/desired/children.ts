@@ -12,7 +12,7 @@ import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
 import { childMetadata } from "./metadata.ts";
 import { buildDashboard } from "./monitoring/dashboard.ts";
-import { buildPrometheusRule } from "./monitoring/prometheus-rule.ts";
+import { buildPrometheusRule, hasAlerts } from "./monitoring/prometheus-rule.ts";
 import { buildServiceMonitor } from "./monitoring/service-monitor.ts";
 import { archiveNetworkPolicies, buildNetworkPolicy } from "./network-policy.ts";
 import { buildPodDisruptionBudget } from "./pod-disruption-budget.ts";
@@ -46,12 +46,12 @@ export function desiredChildren(inputs: DesiredInputs): readonly KubeObject[] {
 /** Returns the monitoring objects. Each is omitted until the API server serves its kind. */
 function monitoringChildren(inputs: DesiredInputs): readonly KubeObject[] {
   const { cluster, capabilities } = inputs;
-  const { serviceMonitor, prometheusRule, dashboard } = cluster.spec.monitoring;
+  const { serviceMonitor, dashboard } = cluster.spec.monitoring;
   return [
     ...(serviceMonitor.enabled && capabilities.serviceMonitor
       ? [buildServiceMonitor(cluster)]
       : []),
-    ...(prometheusRule.enabled && capabilities.prometheusRule ? [buildPrometheusRule(inputs)] : []),
+    ...(hasAlerts(cluster) && capabilities.prometheusRule ? [buildPrometheusRule(inputs)] : []),
     ...(dashboard.enabled ? [buildDashboard(cluster)] : []),
   ];
 }

@@ -12,7 +12,12 @@ import { runbookOf } from "./alert.ts";
 import { consensusAlerts } from "./cluster-alerts.ts";
 import { buildDashboard, grafanaDashboard } from "./dashboard.ts";
 import { operatorAlerts } from "./operator-alerts.ts";
-import { buildPrometheusRule, clusterAlerts, clusterRuleGroups } from "./prometheus-rule.ts";
+import {
+  buildPrometheusRule,
+  clusterAlerts,
+  clusterRuleGroups,
+  hasAlerts,
+} from "./prometheus-rule.ts";
 import { buildServiceMonitor } from "./service-monitor.ts";
 
 const root = join(import.meta.dirname, "../../../../..");
@@ -186,7 +191,8 @@ test("the threshold of the lag alert is derived from the number of retained log 
 });
 
 test("a KVCluster that is scaled to zero has no alerts", () => {
-  assert.deepEqual(buildPrometheusRule(inputsWith({ replicas: 0 }))["spec"], { groups: [] });
+  assert.equal(hasAlerts(inputsWith().cluster), true);
+  assert.equal(hasAlerts(inputsWith({ replicas: 0 }).cluster), false);
 });
 
 function rulesOf(inputs: DesiredInputs): string {

@@ -32,10 +32,17 @@ function isScraped({ cluster, capabilities }: DesiredInputs): boolean {
   return cluster.spec.monitoring.serviceMonitor.enabled && capabilities.serviceMonitor;
 }
 
-/** Returns the rule groups, or none while the KVCluster is deliberately scaled to zero. */
+/**
+ * Whether the KVCluster should have a PrometheusRule. A hibernated store or a standby has no nodes
+ * and so no alerts. Its rule is deleted, because server-side apply can't empty `spec.groups`.
+ */
+export function hasAlerts({ spec, status }: KVCluster): boolean {
+  const isStopped = spec.replicas === 0 || status?.restore?.mode === "Follow";
+  return spec.monitoring.prometheusRule.enabled && !isStopped;
+}
+
 export function clusterRuleGroups(inputs: DesiredInputs): readonly Json[] {
   const { cluster, defaults } = inputs;
-  if (cluster.spec.replicas === 0 || cluster.status?.restore?.mode === "Follow") return [];
   const groups = Object.entries(clusterAlerts(cluster)).map(([name, alerts]) => [
     name,
     alerts.filter((alert) => isScraped(inputs) || alert.name !== ABSENCE_ALERT),
