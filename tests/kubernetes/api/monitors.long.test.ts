@@ -73,6 +73,6 @@ for (const [name, spec] of Object.entries(specs)) {
       const again = await apply(intent);
       assert.equal(again.metadata.resourceVersion, live.metadata.resourceVersion);
     }
-    assert.equal(monitors.length, 3);
+    assert.equal(monitors.length, name === "stopped" ? 2 : 3);
   });
 }

@@ -50,7 +50,7 @@ test("a single node that keeps crashing doesn't block a drain", { timeout: 600_0
   const store = stage().store("crashing");
   await store.create({ replicas: 1 });
   await store.settles();
-  // The operator's image doesn't contain the node's program.
+  // The operator's program exits at once in a node's pod, where it lacks its settings.
   await store.change({ image: stage().images.operator });
   const crashing = await becomes(
     "the pod has crashed",
