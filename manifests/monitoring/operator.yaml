@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 315edb8a2ed14f83716ceb97a0e5d70a
+# chart c41aaa0e6424cb994493133287f861b9
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

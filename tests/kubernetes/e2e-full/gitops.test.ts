@@ -129,7 +129,7 @@ test("recovery: a KVRestore in Git runs once, even if it's recreated", OPTIONS, 
   await store.kubectl("delete", "pod", "-l", site.selector, "--force", "--grace-period=0");
   await reports(site, "Stalled", /^True .*kubectl kv recover store/s);
 
-  const request = JSON.parse(await kubectlKv(site, "recover", "--dry-run", "--output=json"));
+  const request = JSON.parse(await kubectlKv(site, "recover", "--dry-run", "--json"));
   await git.commit(manifest, request);
   const path = `${API}/namespaces/${site.namespace}/kvrestores/${request.metadata.name}`;
   const succeeds = async (): Promise<KVRestore | NotYet> => {
