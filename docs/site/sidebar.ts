@@ -37,6 +37,7 @@ const groups: readonly Group[] = [
       "operations/proxies.md",
       "operations/customize.md",
       "operations/volumes.md",
+      "operations/gitops.md",
       "operations/recreate.md",
       "operations/backup.md",
       "operations/archive.md",
