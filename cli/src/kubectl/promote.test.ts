@@ -76,3 +76,18 @@ test("kubectl kv promote --force works after a normal promotion has failed to ma
   await kubectl.plugin(["promote", "store", "--force", "--yes", "--wait=1s"]);
   assert.match(kubectl.calls().join(), /"kvcluster.io\/promote":"Forced"/);
 });
+
+test("kubectl kv promote recognizes a promoted store whose manifest no longer has follow", async () => {
+  const status = { clusterId: "a", conditions: ready, restore: { lostSecondsMax: 0 } };
+  const out = { ...store, spec: {}, status };
+  const kubectl = fakeKubectl({ "get kvclusters.kvcluster.io store": { out } });
+  assert.match((await kubectl.plugin(["promote", "store"])).out, /was already promoted/);
+});
+
+test("kubectl kv promote without --force doesn't withdraw a forced promotion", async () => {
+  const metadata = { ...store.metadata, annotations: { "kvcluster.io/promote": "Forced" } };
+  const out = { ...store, metadata, spec, status: {} };
+  const kubectl = fakeKubectl({ "get kvclusters.kvcluster.io store": { out }, patch: {} });
+  await kubectl.plugin(["promote", "store", "--wait=1s"]);
+  assert.match(kubectl.calls().join(), /"kvcluster.io\/promote":"Forced"/);
+});

@@ -96,7 +96,7 @@ async function runRestoreTest(store: ShardedStore): Promise<void> {
 async function breakCredentials(store: ShardedStore): Promise<void> {
   const { parent } = store;
   const { failures } = await store.underLoad(async () => {
-    await putSecret(parent, "bucket", { ...s3.credentials, AWS_SECRET_ACCESS_KEY: "wrong" });
+    await putSecret(parent, "bucket", { ...bucket.s3.credentials, AWS_SECRET_ACCESS_KEY: "wrong" });
     await reports(parent, "Archiving", /^False UploadsFailing: .*SignatureDoesNotMatch/);
     assert.equal((await parent.condition("Ready"))?.status, "True");
   });

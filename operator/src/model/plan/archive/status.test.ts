@@ -153,12 +153,16 @@ test("a store restored from an archive warns until it has an archive of its own"
   const archive = { s3: { url: "s3://b/p" } };
   const { bootstrap } = clusterWith({ bootstrap: { restore: { archive } } }).spec;
   const restored = { clusterId: CLUSTER_ID, restore: { mode: "Restore", request: "" } } as const;
-  for (const scene of [{ spec: { bootstrap } }, { status: restored }]) {
-    const planned = planner(observe(scene), defaults);
+  const created = { ...observe({}), cluster: clusterWith({ bootstrap: { restore: { archive } } }) };
+  for (const observed of [created, observe({ status: restored })]) {
+    const planned = planner(observed, defaults);
     assert.match(shown(planned, "Archiving"), /^False NotConfigured: .*set spec.backup/);
     assert.ok(planned.statusEvents.some(({ reason }) => reason === "BackupAtRisk"));
   }
-  assert.equal(conditionOf(planner(observe({}), defaults).status, "Archiving"), null);
+  // An existing store ignores `bootstrap`.
+  for (const scene of [{}, { spec: { bootstrap } }]) {
+    assert.equal(conditionOf(planner(observe(scene), defaults).status, "Archiving"), null);
+  }
 });
 
 test("the DataLost message names the backup archive, and says to save the key ring before deleting anything", () => {
