@@ -94,7 +94,7 @@ test("promotion: kubectl kv promotes a standby, and no sync demotes it", OPTIONS
   await git.commit(cluster(second, standby));
   await reports(second, "Degraded", /a standby never starts .* remove spec.bootstrap/);
   await git.commit(cluster(second, archiving("switch")));
-  await promoted.isReady();
+  await promoted.serves();
   assert.deepEqual(await promoted.ask("/hashes"), latest);
 });
 
@@ -112,6 +112,7 @@ test("hibernation: no sync wakes a store that an annotation has stopped", OPTION
   assert.deepEqual(await site.pods(), []);
   await store.kubectl("annotate", "kvc/store", "kvcluster.io/hibernate-");
   await site.settles();
+  await store.serves();
   await store.assertNothingLost();
 });
 
@@ -141,6 +142,7 @@ test("recovery: a KVRestore in Git runs once, even if it's recreated", OPTIONS, 
   await git.commit(manifest, request);
   assert.ok((await becomes("it has succeeded", succeeds, WAIT)).spec.salvage.skipArchive);
   const { clusterId } = await site.settles();
+  await store.serves();
   await store.assertNothingLost();
 
   const pods = await site.uids();
@@ -167,7 +169,7 @@ test("restore: a committed restore runs once, and can be changed or removed", OP
   await git.commit(cluster(site, restoring));
   await reports(site, "Degraded", /the volumes of an earlier store exist/);
   await store.kubectl("delete", "pvc/data-store-0");
-  await store.isReady();
+  await store.serves();
   assert.deepEqual(await store.ask("/hashes"), hashes);
   const file = { persistentVolumeClaim: { claimName: "missing", path: "store.kvsnap" } };
   await assertIgnores(store, git, [

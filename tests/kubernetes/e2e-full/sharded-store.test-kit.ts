@@ -61,9 +61,14 @@ export class ShardedStore {
       awayFrom: [EXPENDABLE_NODE],
     });
     const store = new ShardedStore(parent, load);
-    await store.isReady();
-    await becomes("the load reaches the store", () => store.map(), { withinMs: 60_000 });
+    await store.serves();
     return store;
+  }
+
+  /** Waits until the store is Ready, and the load reaches it through the Service. */
+  async serves(): Promise<void> {
+    await this.isReady();
+    await becomes("the load reaches the store", () => this.map(), { withinMs: 60_000 });
   }
 
   kubectl(...args: readonly string[]): Promise<string> {
