@@ -22,7 +22,8 @@ export class SyncLoop implements AsyncDisposable {
     this.#items = items;
     this.#sync();
     await this.#latest;
-    assert.deepEqual(this.#rejections, []);
+    // Report each rejection once, as a second error during the disposal would hide both.
+    assert.deepEqual(this.#rejections.splice(0), []);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
