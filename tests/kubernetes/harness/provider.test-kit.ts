@@ -14,7 +14,7 @@ import { fetchPrometheusDefinitions, reachLab } from "./lab.test-kit.ts";
 const RELEASES = "https://github.com/prometheus-operator/prometheus-operator/releases";
 const PUBLISHED_DEFINITIONS = `${RELEASES}/download/v0.85.0/stripped-down-crds.yaml`;
 /** The CRDs of prometheus-operator that the operator and its chart create objects of. */
-export const MONITORING_DEFINITIONS = [
+export const MONITORING_DEFINITIONS: readonly string[] = [
   "crd/servicemonitors.monitoring.coreos.com",
   "crd/prometheusrules.monitoring.coreos.com",
 ];
