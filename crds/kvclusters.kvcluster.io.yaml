@@ -768,6 +768,7 @@ spec:
                       type: object
                       description: Resources that the scheduler reserves.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -781,6 +782,7 @@ spec:
                       type: object
                       description: Maximum resources of the container.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -1665,6 +1667,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyPeer`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     egress:
                       type: array
                       description: "Left out: the policy doesn't restrict what nodes connect to. A list, also an empty
@@ -1676,6 +1679,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyEgressRule`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                   default:
                     enabled: true
                     clients: []
@@ -1753,10 +1757,12 @@ spec:
                   type: object
                   description: "Settings of the nodes, by the names of their own configuration. Left out: the node's
                     defaults. A change rolls the pods."
+                  nullable: true
                   properties:
                     limits:
                       type: object
                       description: Limits of requests.
+                      nullable: true
                       properties:
                         keyBytesMax:
                           type: integer
@@ -1809,6 +1815,7 @@ spec:
                     storage:
                       type: object
                       description: Caches of each node. Their defaults follow from the memory limit.
+                      nullable: true
                       properties:
                         blockCacheBytes:
                           type: integer
@@ -1831,6 +1838,7 @@ spec:
                     compaction:
                       type: object
                       description: How much history the store keeps.
+                      nullable: true
                       properties:
                         retentionRevisions:
                           type: integer
@@ -1860,6 +1868,7 @@ spec:
                     auth:
                       type: object
                       description: Tokens.
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: "!has(self.tokenLifetimeMaxMs) || self.tokenLifetimeMaxMs == 0 || self.tokenLifetimeMaxMs >=
                             600000"
@@ -1882,6 +1891,7 @@ spec:
                     audit:
                       type: object
                       description: The log of what clients did. Without `file`, there is none.
+                      nullable: true
                       properties:
                         file:
                           description: "`-`: standard output. The other one is on the node's volume."
@@ -1944,6 +1954,7 @@ spec:
                       type: object
                       description: Labels that a Kubernetes node must have.
                       maxProperties: 32
+                      nullable: true
                       additionalProperties:
                         type: string
                         maxLength: 63
@@ -1951,6 +1962,7 @@ spec:
                       type: object
                       description: "`Affinity`. Left out: nodes are spread over hosts."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     tolerations:
                       type: array
                       description: Taints that are tolerated.
@@ -1960,6 +1972,7 @@ spec:
                         type: object
                         description: A `Toleration`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     topologySpreadConstraints:
                       type: array
                       description: "Instead of the operator's: spread over zones and hosts where possible."
@@ -1969,6 +1982,7 @@ spec:
                         type: object
                         description: A `TopologySpreadConstraint`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     priorityClassName:
                       type: string
                       description: Priority class of the pods.
@@ -2004,10 +2018,12 @@ spec:
                       description: "`PodSecurityContext`, instead of the operator's. `{}` sets nothing, so that the
                         platform chooses user and group, as OpenShift does."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     containerSecurityContext:
                       type: object
                       description: "`SecurityContext` of the node's container, instead of the operator's."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     env:
                       type: array
                       description: Additional environment variables of the node's container.
@@ -2311,9 +2327,7 @@ spec:
                       type: array
                       description: All shards.
                       maxItems: 16
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - name
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:
@@ -2612,9 +2626,7 @@ spec:
                       type: array
                       description: The other keys of the key ring.
                       maxItems: 256
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - id
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 187b3a25d73db9e95f36ee6932c950e1
+# chart 1c14bf9ccddc3e9504e5255f30848dce
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -27,6 +27,7 @@ interface Request {
   readonly method: "POST" | "PUT" | "PATCH";
   readonly path: string;
   readonly body: JsonObject;
+  readonly contentType?: string;
 }
 
 export class ApiServer {
@@ -86,15 +87,26 @@ export class ApiServer {
     return this.#ask({ method: "PATCH", path: this.pathOf(name), body });
   }
 
+  /** Sends a server-side apply. @param path the object's path with a query, such as `?dryRun=All` */
+  apply(path: string, body: JsonObject): Promise<Response> {
+    const managed = `${path}${path.includes("?") ? "&" : "?"}fieldManager=test&force=true`;
+    const contentType = "application/apply-patch+yaml";
+    return this.#ask({ method: "PATCH", path: managed, body, contentType });
+  }
+
   object(name: string, spec: Json): JsonObject {
     const metadata = { name, namespace: this.namespace };
     return { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", metadata, spec };
   }
 
-  async #ask({ method, path, body }: Request): Promise<Response> {
+  async #ask({ method, path, body, contentType }: Request): Promise<Response> {
     const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
     const strict = `${path}${path.includes("?") ? "&" : "?"}fieldValidation=Strict`;
-    const init = { method, headers: { "content-type": type }, body: JSON.stringify(body) };
+    const init = {
+      method,
+      headers: { "content-type": contentType ?? type },
+      body: JSON.stringify(body),
+    };
     const response = await this.kube.send(strict, init);
     const said = JSON.parse(response.body);
     if (response.status < 300) return { type: "accepted", object: said };

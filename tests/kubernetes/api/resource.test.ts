@@ -3,10 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   checkSchemaVersion,
+  isJsonObject,
+  type Json,
   type KVClusterStatus,
   SCHEMA_VERSION,
 } from "../../../operator/src/model/index.ts";
 import { atApiServer, sampleFile } from "./api-server.test-kit.ts";
+import { backupSpec, type Path, put, shardedSpec, shownPath } from "./specs.test-kit.ts";
 
 const server = atApiServer("resource");
 
@@ -89,6 +92,49 @@ test("every status field is stored, but only through the status subresource", as
   );
   assert.deepEqual(reported.status, status);
   assert.equal(reported.metadata.generation, 1, "status is no new generation");
+});
+
+/** Returns each list, map and object below a value, as its path and its empty form. */
+function emptiable(value: Json, path: Path = []): readonly (readonly [Path, Json])[] {
+  if (Array.isArray(value)) return [[path, []]];
+  if (!isJsonObject(value)) return [];
+  const below = Object.entries(value).flatMap(([key, one]) => emptiable(one, [...path, key]));
+  return path.length === 0 ? below : [[path, {}], ...below];
+}
+
+// Server-side apply turns a list or a map into null when it removes the last entry.
+test("server-side apply can empty every list of the status", async () => {
+  await server().create({ paused: true }, "emptied");
+  const { spec: _, ...object } = server().object("emptied", {});
+  const path = `${server().pathOf("emptied")}/status`;
+  assert.equal((await server().apply(path, { ...object, status })).type, "accepted");
+  const rejected: string[] = [];
+  for (const [field, empty] of emptiable(status).filter(([, one]) => Array.isArray(one))) {
+    const body = { ...object, status: put(status, field, empty) };
+    const response = await server().apply(`${path}?dryRun=All`, body);
+    if (response.type === "rejected") rejected.push(field.join("."));
+  }
+  assert.deepEqual(rejected, []);
+});
+
+test("server-side apply can empty every part of the spec that may be empty", async () => {
+  const rejected: string[] = [];
+  const specs = { sharded: shardedSpec, archived: { backup: backupSpec } };
+  for (const [name, full] of Object.entries(specs)) {
+    const spec = put(full, ["paused"], true);
+    const path = server().pathOf(name);
+    const created = await server().apply(path, server().object(name, spec));
+    assert.equal(created.type, "accepted", JSON.stringify(created));
+    for (const [field, empty] of emptiable(spec)) {
+      const emptied = put(spec, field, empty);
+      const response = await server().apply(`${path}?dryRun=All`, server().object(name, emptied));
+      if (response.type === "accepted") continue;
+      const isValid = (await server().tryCreate(emptied)).type === "accepted";
+      if (isValid && !response.message.includes("immutable")) rejected.push(shownPath(field));
+    }
+  }
+  // Null would turn sharding off, and an atomic object couldn't be shared by two field managers.
+  assert.deepEqual(rejected, ["spec.sharding"]);
 });
 
 test("the scale subresource shows status and sets spec.replicas", async () => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { makeCluster } from "../../../testing/model/plan.ts";
 import { decodeKVCluster } from "./decode.ts";
 import type { KVCluster } from "./types.ts";
 
@@ -73,5 +74,17 @@ test("an invalid KVCluster is an error that names the field", () => {
   assert.match(
     errorOf({ metadata, spec: {}, status: { members: {} } }),
     /^status\.members must be/,
+  );
+});
+
+test("a part of the spec that server-side apply has emptied to null counts as absent", () => {
+  const { metadata } = makeCluster();
+  const decode = (spec: object) => decodeKVCluster({ metadata, spec });
+  const emptied = { settings: { limits: null }, podTemplate: { nodeSelector: null } };
+  assert.equal(decode(emptied).type, "cluster");
+  assert.deepEqual(decode(emptied), decode({ settings: {} }));
+  assert.deepEqual(
+    decode({ settings: null, resources: { limits: null } }),
+    decode({ resources: {} }),
   );
 });

@@ -1,6 +1,6 @@
 /**
  * Fills in defaults as the API server does (KEP 1027, "Defaulting"): from the same schema, top
- * down. A `null` counts as absent if the field has a default.
+ * down. A `null` counts as absent if the field has a default or is nullable.
  */
 import { isJsonObject, type Json, type JsonObject, objectIn } from "./json.ts";
 
@@ -18,7 +18,7 @@ function fillObject(schema: JsonObject, value: JsonObject): JsonObject {
   const schemaOfField = (name: string): JsonObject =>
     isJsonObject(properties[name]) ? properties[name] : objectIn(schema, "additionalProperties");
   const isGiven = (name: string, field: Json): boolean =>
-    field !== null || !("default" in schemaOfField(name));
+    field !== null || !("default" in schemaOfField(name) || "nullable" in schemaOfField(name));
   const given = Object.entries(value)
     .filter(([name, field]) => isGiven(name, field))
     .map(([name, field]) => [name, fillDefaults(schemaOfField(name), field)]);

@@ -75,9 +75,18 @@ export function whole(
 }
 
 /** The name of a field that uniquely identifies the items of a list. */
-type ListKey = "name" | "type" | "id" | "prefix";
+type ListKey = "name" | "type" | "prefix";
 
-/** Returns a list's schema. `unique` is `set` or the key field. Without it, the list is atomic. */
+/**
+ * For an optional object that means the same when it's empty as when it's absent. Server-side apply
+ * leaves null when it removes an object's last field, and the API server would reject that.
+ */
+export const emptiable: { readonly nullable: true } = { nullable: true };
+
+/**
+ * Returns a list's schema. `unique` is `set` or the key field. Without it, the list is atomic. A
+ * required list must be atomic, because server-side apply removes a keyed list with its last item.
+ */
 export function list<T extends TSchema>(
   items: T,
   options: Rules & {
@@ -117,7 +126,7 @@ export function textMap(
     Type.Record(Type.String(), Type.String({ maxLength: options.valueMax }), {
       description,
       maxProperties: options.max,
-      ...(options.default === undefined ? {} : { default: options.default }),
+      ...(options.default === undefined ? emptiable : { default: options.default }),
       ...checked(options.rules),
     }),
   );
@@ -129,6 +138,8 @@ export function opaque(description: string): TUnsafe<Readonly<Record<string, unk
     type: "object",
     description,
     "x-kubernetes-preserve-unknown-fields": true,
+    // Otherwise server-side apply couldn't change it to `{}`, which differs from leaving it out.
+    "x-kubernetes-map-type": "atomic",
   });
 }
 
@@ -151,6 +162,7 @@ export function quantityMap(description: string): TUnsafe<Readonly<Record<string
     type: "object",
     description,
     maxProperties: 16,
+    ...emptiable,
     patternProperties: {
       "^.*$": {
         anyOf: [{ type: "integer" }, { type: "string" }],

@@ -3,7 +3,7 @@
  * every combination within these bounds (`node-config.test.ts`).
  */
 import Type, { type TInteger, type TOptional } from "typebox";
-import { checked, list, oneOf, text } from "./fields.ts";
+import { checked, emptiable, list, oneOf, text } from "./fields.ts";
 
 const MEBIBYTE = 1024 * 1024;
 /** Longest key that `limits.keyBytesMax` can allow. */
@@ -45,7 +45,7 @@ export const settingsSchema = Type.Object(
             max: 1_000_000,
           }),
         },
-        { description: "Limits of requests." },
+        { description: "Limits of requests.", ...emptiable },
       ),
     ),
     storage: Type.Optional(
@@ -64,7 +64,10 @@ export const settingsSchema = Type.Object(
             max: 2 ** 30,
           }),
         },
-        { description: "Caches of each node. Their defaults follow from the memory limit." },
+        {
+          description: "Caches of each node. Their defaults follow from the memory limit.",
+          ...emptiable,
+        },
       ),
     ),
     compaction: Type.Optional(
@@ -85,7 +88,7 @@ export const settingsSchema = Type.Object(
             { max: 365 * 86_400_000 },
           ),
         },
-        { description: "How much history the store keeps." },
+        { description: "How much history the store keeps.", ...emptiable },
       ),
     ),
     auth: Type.Optional(
@@ -103,6 +106,7 @@ export const settingsSchema = Type.Object(
         },
         {
           description: "Tokens.",
+          ...emptiable,
           ...checked([
             {
               rule:
@@ -139,7 +143,10 @@ export const settingsSchema = Type.Object(
             }),
           ),
         },
-        { description: "The log of what clients did. Without `file`, there is none." },
+        {
+          description: "The log of what clients did. Without `file`, there is none.",
+          ...emptiable,
+        },
       ),
     ),
   },
@@ -147,5 +154,6 @@ export const settingsSchema = Type.Object(
     description:
       "Settings of the nodes, by the names of their own configuration. Left out: the node's " +
       "defaults. A change rolls the pods.",
+    ...emptiable,
   },
 );

@@ -99,7 +99,7 @@ export const shardingStatusSchema = Type.Object(
     ready: string("`AVAILABLE/DESIRED` shards, for display."),
     mapVersion: count("Latest version of the store's shard map that the operator has seen."),
     mapClusterId: Type.Optional(string("Cluster ID of shard 0 in that map.")),
-    shards: list(shard, { description: "All shards.", max: SHARDS_MAX, unique: "name" }),
+    shards: list(shard, { description: "All shards.", max: SHARDS_MAX }),
     move: Type.Optional(move),
     unrestored: Type.Optional(
       list(count("Number of a shard."), {

@@ -95,7 +95,7 @@ const encryption = Type.Object(
           time("When nodes stopped needing it. Backups may still need it. Unset: in use."),
         ),
       }),
-      { description: "The other keys of the key ring.", max: 256, unique: "id" },
+      { description: "The other keys of the key ring.", max: 256 },
     ),
   },
   { description: "Encryption keys, with `spec.encryption.rotateEvery`." },

@@ -7,9 +7,9 @@ import { fillDefaults } from "./defaults.ts";
 import { isJsonObject, type Json, type JsonObject, objectIn } from "./json.ts";
 
 const keptKeywords: ReadonlySet<string> = new Set([
-  ...["type", "description", "default", "format", "minimum", "maximum"],
+  ...["type", "description", "default", "nullable", "format", "minimum", "maximum"],
   ...["minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties"],
-  ...["validations", "list-type", "list-map-keys", "int-or-string"].map(
+  ...["validations", "list-type", "list-map-keys", "map-type", "int-or-string"].map(
     (word) => `x-kubernetes-${word}`,
   ),
   "x-kubernetes-preserve-unknown-fields",
