@@ -9,6 +9,8 @@ metadata:
 spec:
   # Not minAvailable: a single replica must not hold up the drain of its node.
   maxUnavailable: 1
+  # Neither must replicas that crash. They have no state.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "kvcluster-operator.selectorLabels" . | nindent 6 }}

@@ -109,6 +109,7 @@ export type {
   ObservedPlanPod,
   ObservedPod,
   ObservedRecoveryPod,
+  ObservedResize,
   ObservedRestorePod,
   ObservedSecret,
   ObservedShard,

@@ -61,6 +61,8 @@ export const SUPERSEDED_LABEL = "kvcluster.io/superseded";
 export const TLS_VOLUME = "node-tls";
 /** Label on the pods that read an archive, of all shards: the parent's name. */
 export const ARCHIVE_LABEL = "kvcluster.io/archive-of";
+/** Label on pods that write no member's volume, which the members' placement rules ignore. */
+export const TASK_LABEL = "kvcluster.io/task";
 /** Annotation on the pod that plans a restore: the hash of the spec's restore request. */
 export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";
 /** Annotation that promotes a standby: it gives its pods the point to restore up to. */

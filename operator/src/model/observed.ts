@@ -78,6 +78,14 @@ export interface ObservedPod {
   readonly createdAt?: number;
 }
 
+/** An expansion of a volume that hasn't finished. */
+export interface ObservedResize {
+  /** What is being expanded. `infeasible`: Kubernetes has given up on this size. */
+  readonly stage: "volume" | "fileSystem" | "infeasible";
+  /** Why the latest attempt failed. */
+  readonly error?: string;
+}
+
 /** A pod that can't be created, because a quota, pod security or a limit range rejects it. */
 export interface RejectedPod {
   readonly name: string;
@@ -194,8 +202,8 @@ export interface ObservedClaim {
   readonly isEmpty?: boolean;
   /** Whether the claim is unbound and names no volume or data source, so it never held data. */
   readonly isUnprovisioned?: boolean;
-  /** Why the claim's volume can't be expanded, as Kubernetes reports it. */
-  readonly resizeError?: string;
+  /** What Kubernetes reports about an unfinished expansion. Omitted if it reports nothing. */
+  readonly resize?: ObservedResize;
   /** The desired labels and annotations that the claim lacks. */
   readonly lacks?: readonly Difference[];
   /** The copy of the KVCluster's status in the claim's annotation. */

@@ -396,6 +396,7 @@ export class SimKubernetes {
           ...(claim.capacity === null ? { isUnprovisioned: true } : {}),
           requested: claim.requested,
           capacity: claim.capacity,
+          ...(claim.resize === undefined ? {} : { resize: claim.resize }),
           ...claim.storageClass,
           isDeleting: claim.isDeleting,
           isOwned: claim.isOwned,

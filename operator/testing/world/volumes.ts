@@ -1,7 +1,7 @@
 /** How the simulated API server treats the sizes and annotations of volume claims. */
 
 import { at, listOf, textOf } from "../../src/kube/client/decode-json.ts";
-import type { ObservedClaim } from "../../src/model/index.ts";
+import type { ObservedClaim, ObservedResize } from "../../src/model/index.ts";
 import {
   CLASS_ANNOTATION,
   compareQuantities,
@@ -37,13 +37,15 @@ export interface SimClaim {
   annotations?: Readonly<Record<string, string>>;
   /** Whether the claim's PersistentVolume was deleted. A pod that uses it keeps its mount. */
   isLost?: boolean;
+  /** What Kubernetes reports about an expansion that hasn't finished. */
+  resize?: ObservedResize | undefined;
   disk: Disk | null;
   isDeleting: boolean;
   readonly createdAt: number;
 }
 
-/** How the storage class handles a volume expansion. `pending` means that it never finishes. */
-export type VolumeGrowth = "done" | "pending" | "rejected";
+/** How the storage class handles a volume expansion. It never finishes unless it's `done`. */
+export type VolumeGrowth = "done" | "pending" | "rejected" | ObservedResize;
 
 function isLess(a: string, b: string): boolean {
   return (compareQuantities(a, b) ?? 0) < 0;
@@ -58,6 +60,7 @@ export function resizeClaim(claim: SimClaim, size: string, growth: VolumeGrowth)
     throw new SimKubeError("invalid", "field can not be less than status.capacity");
   }
   claim.requested = size;
+  claim.resize = typeof growth === "string" ? undefined : growth;
   if (growth === "done" && claim.capacity !== null) claim.capacity = size;
 }
 

@@ -24,6 +24,7 @@ import { makeCluster } from "../model/plan.ts";
 import { admitApply, admitOwnerChange } from "./admission.ts";
 import { SimCertificates } from "./certificates.ts";
 import { SimKubeError } from "./error.ts";
+import { admitEviction } from "./eviction.ts";
 import { SimKubernetes, type SimPod } from "./kubernetes.ts";
 import { type ShardsReport, SimNodes } from "./nodes.ts";
 import { createRandom, type Random } from "./random.ts";
@@ -542,16 +543,7 @@ export class World {
     const pod = kubernetes.pods.find((one) => one.name === name);
     if (pod === undefined) return;
     if (uid !== undefined && pod.uid !== uid) throw new SimKubeError("conflict", "another pod");
-    const allowed = at(
-      this.children.get(`PodDisruptionBudget/${this.name}`),
-      "spec",
-      "maxUnavailable",
-    );
-    const ready = kubernetes.pods.filter((one) => one.isReady && one.deletingUntil === null);
-    const unavailable = (kubernetes.statefulSet?.replicas ?? 0) - ready.length;
-    if (typeof allowed === "number" && unavailable >= allowed) {
-      throw new SimKubeError("disruptionBudget", `${unavailable} of ${allowed} are unavailable`);
-    }
+    admitEviction(kubernetes, pod, this.children.get(`PodDisruptionBudget/${this.name}`));
     if (uid === undefined) kubernetes.deletePod(pod);
     else this.#deletePod(uid, false);
   }

@@ -1,7 +1,8 @@
-/** Tests a rolling update during a drain. The disruption budget must allow only one voter down. */
+/** Tests drains. The disruption budget must protect the quorum, but not a store that is down. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conditionOf, install, type Stage } from "./scenario.test-kit.ts";
+import { conditionOf, install, Stage } from "./scenario.test-kit.ts";
+import { loseVolume } from "./scenarios.test-kit.ts";
 
 function awayFrom({ world }: Stage): number {
   return (
@@ -52,5 +53,67 @@ for (const replicas of [1, 2, 3, 5]) {
     );
     assert.equal(writes.filter((write) => write.startsWith("evictPod")).length, replicas);
     assert.ok(stage.world.view().pods.every(({ image }) => image === "kv:2"));
+  });
+}
+
+const REJECTED = { code: "disruptionBudget" };
+
+/** Makes the containers of these pods crash from now on. */
+function crash({ world }: Stage, ordinals: readonly number[]): void {
+  for (const pod of world.kubernetes.pods.filter(({ ordinal }) => ordinals.includes(ordinal))) {
+    Object.assign(pod, { defect: "broken", isUp: false });
+  }
+}
+
+test("a single node that isn't ready can be evicted at once", async () => {
+  const stage = await install({ replicas: 1 });
+  crash(stage, [0]);
+  stage.world.tick();
+  stage.world.evict("demo-0");
+});
+
+test("pods that crash before the store exists can be evicted", async () => {
+  const stage = new Stage();
+  stage.world.create({ image: "broken:1" });
+  await stage.passes(5);
+  assert.ok(stage.world.kubernetes.podAt(0)?.isRunning);
+  stage.world.evict("demo-0");
+});
+
+for (const replicas of [2, 3]) {
+  test(`pods of a ${replicas}-node store without a quorum can be evicted after two minutes`, async () => {
+    const stage = await install({ replicas });
+    crash(stage, [1, 2]);
+    await stage.passes(12);
+    assert.throws(() => stage.world.evict("demo-0"), REJECTED);
+    await stage.passes(18);
+    stage.world.evict("demo-0");
+    await stage.pass();
+    assert.throws(() => stage.world.evict("demo-1"), REJECTED, "the first one isn't back yet");
+  });
+}
+
+test("the member with the last copy of the data can't be evicted", async () => {
+  const stage = await install();
+  stage.world.mayLoseData = true;
+  for (const ordinal of [1, 2]) loseVolume(ordinal)(stage.world);
+  await stage.passes(40);
+  assert.throws(() => stage.world.evict("demo-0"), REJECTED);
+});
+
+for (const obstacle of ["unschedulableFrom", "podsMax"] as const) {
+  test(`new pods that never start (${obstacle}) don't use up the voters' budget`, async () => {
+    const stage = await install();
+    const { world } = stage;
+    world.kubernetes[obstacle] = 3;
+    world.editSpec({ replicas: 5 });
+    await stage.passes(18);
+    world.evict("demo-0");
+    assert.throws(() => world.evict("demo-1"), REJECTED);
+    world.kubernetes[obstacle] = 5;
+    await stage.settle("there is room");
+    assert.partialDeepStrictEqual(world.children.get("PodDisruptionBudget/demo"), {
+      spec: { maxUnavailable: 2, unhealthyPodEvictionPolicy: "IfHealthyBudget" },
+    });
   });
 }

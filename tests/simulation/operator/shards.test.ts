@@ -326,3 +326,16 @@ test("the simulation detects a buggy operator that bootstraps an existing shard 
   const stage = await installed(small, { plan: forgetful });
   await assert.rejects(loseShard(stage, stage.world.shards[1]), /starts empty again/);
 });
+
+test("volumes that don't grow keep a sharded store from being Ready, but not from being updated", async () => {
+  const stage = await installed({ ...sharded(3), replicas: 1 });
+  const [parent, second] = stage.world.shards;
+  for (const shard of [parent, second]) shard.volumeGrowth = "pending";
+  parent.editSpec({ storage: { ...parent.cluster.spec.storage, size: "2Ti" }, image: "kv:2" });
+  for (let pass = 0; pass < 50; pass += 1) await stage.round();
+  assert.deepEqual(stage.world.shards.slice(0, 3).map(imageOf), ["kv:2", "kv:2", "kv:2"]);
+  assert.match(condition(parent, "Ready"), /^False GrowingVolumes/);
+  Object.assign(parent.kubernetes.claimAt(0) ?? {}, { capacity: "2Ti" });
+  await stage.round();
+  assert.match(condition(parent, "Ready"), /^False UpdatingShards.*hasn't grown/);
+});

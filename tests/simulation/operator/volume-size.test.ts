@@ -1,7 +1,7 @@
 /** Tests growing, mistyping and correcting `spec.storage.size`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { install, type Stage } from "./scenario.test-kit.ts";
+import { conditionOf, install, type Stage } from "./scenario.test-kit.ts";
 
 const retention = { whenDeleted: "Retain", whenScaled: "Delete" } as const;
 
@@ -78,4 +78,50 @@ test("a mistyped size can be corrected until the volumes have grown", async () =
     /^Misconfigured: spec.storage.size is 10Gi, but the volume of data-demo-0 has 100Gi/,
   );
   assert.deepEqual(requestsIn(stage), ["100Gi", "100Gi", "100Gi"]);
+});
+
+function statusesIn(stage: Stage): readonly string[] {
+  return ["Ready", "Degraded", "Stalled"].map((type) => conditionOf(stage, type).status);
+}
+
+/** Each way in which growth ends early, and the seconds until it's Degraded and Stalled. */
+const failures = [
+  [{ stage: "infeasible", error: "too large" }, /can't grow .*: too large/, 0, 60],
+  [{ stage: "volume", error: "no Secret" }, /hasn't grown from 1Gi to 2Gi: no Secret/, 60, 360],
+  [{ stage: "volume" }, /the storage provider/, 300, 600],
+  [{ stage: "fileSystem" }, /restart the pod/, 300, 600],
+  ["pending", /no controller/, 300, 600],
+] as const;
+
+for (const [growth, message, degradedSeconds, stalledSeconds] of failures) {
+  test(`a store isn't Ready while a volume doesn't grow, and says why: ${JSON.stringify(growth)}`, async () => {
+    const stage = await install({ ...sized("1Gi"), replicas: 1 });
+    const { world } = stage;
+    world.volumeGrowth = growth;
+    world.editSpec(sized("2Gi"));
+    await stage.passes(6);
+    assert.equal(conditionOf(stage, "Ready").status, "False");
+    assert.match(conditionOf(stage, "Ready").message, message);
+    assert.equal(conditionOf(stage, "Degraded").status, degradedSeconds === 0 ? "True" : "False");
+    world.tick(degradedSeconds * 1000);
+    await stage.pass();
+    assert.deepEqual(statusesIn(stage), ["False", "True", "False"]);
+    assert.match(degradedIn(stage), message);
+    world.tick((stalledSeconds - degradedSeconds) * 1000);
+    await stage.pass();
+    assert.deepEqual(statusesIn(stage), ["False", "True", "True"]);
+    Object.assign(world.kubernetes.claimAt(0) ?? {}, { capacity: "2Gi", resize: undefined });
+    await stage.settle("the volume has grown");
+    assert.deepEqual(statusesIn(stage), ["True", "False", "False"]);
+  });
+}
+
+test("after a failed growth, the former size makes the store Ready, but the claim is still reported", async () => {
+  const stage = await install({ ...sized("1Gi"), replicas: 1 });
+  stage.world.volumeGrowth = { stage: "infeasible", error: "too large" };
+  stage.world.editSpec(sized("2Gi"));
+  await stage.passes(6);
+  stage.world.editSpec(sized("1Gi"));
+  await stage.settle("the former size");
+  assert.deepEqual(statusesIn(stage), ["True", "True", "False"]);
 });

@@ -20,7 +20,6 @@ import {
   isOwnedBy,
   isOwnedByEarlier,
   type LiveObject,
-  recordsOf,
   textOf,
   timeOf,
 } from "../client/decode-json.ts";
@@ -28,14 +27,6 @@ import {
 const PHASES: readonly ObservedClaim["phase"][] = ["Pending", "Bound", "Lost"];
 /** Fields of a claim's spec that give it existing data. */
 const SOURCES = ["volumeName", "selector", "dataSource", "dataSourceRef"];
-const RESIZE_ERRORS: ReadonlySet<unknown> = new Set(["ControllerResizeError", "NodeResizeError"]);
-const MESSAGE_CHARACTERS_MAX = 300;
-
-function resizeErrorOf(status: unknown): string | null {
-  const error = recordsOf(at(status, "conditions")).find(({ type }) => RESIZE_ERRORS.has(type));
-  if (error === undefined) return null;
-  return (textOf(error["message"]) || String(error["type"])).slice(0, MESSAGE_CHARACTERS_MAX);
-}
 
 /** Returns the planner's view of a claim, or null if it has our labels but fits no pod's name. */
 export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
@@ -49,7 +40,6 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
   const storageClassName = textOf(at(claim, "spec", "storageClassName"));
   const phase = PHASES.find((one) => one === at(status, "phase")) ?? "Pending";
   const hasSource = SOURCES.some((field) => at(claim, "spec", field) != null);
-  const resizeError = resizeErrorOf(status);
   const owner = storeOf(cluster).uid;
   return {
     name,
@@ -57,7 +47,6 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     uid,
     phase,
     ...(phase === "Pending" && !hasSource ? { isUnprovisioned: true } : {}),
-    ...(resizeError === null ? {} : { resizeError }),
     requested: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     capacity: textOf(at(status, "capacity", "storage")),
     ...(storageClassName === null ? {} : { storageClassName }),

@@ -12,6 +12,7 @@ import {
   type NeededSecret,
   namedConfigMaps,
   neededSecrets,
+  type ObservedClaim,
   type ObservedSecret,
   POD_SELECTOR,
   sharedChildren,
@@ -41,6 +42,7 @@ import { readCertManager } from "./certificate-resource.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 import { readRejections } from "./rejected-pods.ts";
+import { readResize } from "./resize.ts";
 import { observePlanPod, observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 import { observeRelatives } from "./shards.ts";
 import { observeStatefulSet } from "./stateful-set.ts";
@@ -80,9 +82,7 @@ export async function observeCluster(
     ]);
   const rejectedPods = await readRejections(parts, cluster.metadata, raw);
   const pods = raw.pods.map((pod) => observePod(name, pod)).filter((pod) => pod !== null);
-  const claims = raw.claims
-    .map((claim) => observeClaim(cluster, claim))
-    .filter((claim) => claim !== null);
+  const claims = await readClaims(connection, cluster, raw.claims);
   const statefulSet = raw.statefulSet === null ? null : observeStatefulSet(raw.statefulSet);
   const volumes = {
     known: raw.claims,
@@ -106,7 +106,7 @@ export async function observeCluster(
     statefulSet,
     pods: pods.sort((a, b) => a.ordinal - b.ordinal),
     rejectedPods,
-    claims: claims.sort((a, b) => a.ordinal - b.ordinal),
+    claims: claims.toSorted((a, b) => a.ordinal - b.ordinal),
     restorePod: observeRestorePod(cluster, raw.pods),
     planPod: observePlanPod(cluster, raw.pods),
     ...(await readArchiveClaim(connection, cluster)),
@@ -116,6 +116,20 @@ export async function observeCluster(
     capabilities: { ...parts.caches.capabilities, certificate: certManager.certificate },
     certificates,
   };
+}
+
+async function readClaims(
+  connection: KubeConnection,
+  cluster: KVCluster,
+  claims: readonly LiveObject[],
+): Promise<readonly ObservedClaim[]> {
+  const read = async (live: LiveObject): Promise<readonly ObservedClaim[]> => {
+    const claim = observeClaim(cluster, live);
+    if (claim === null) return [];
+    const resize = await readResize(connection, live);
+    return [resize === null ? claim : { ...claim, resize }];
+  };
+  return (await Promise.all(claims.map(read))).flat();
 }
 
 /** Returns a cluster's KVRestores, oldest first. One that is being deleted counts as canceled. */

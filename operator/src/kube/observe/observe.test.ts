@@ -98,11 +98,9 @@ test("a crashing sidecar is named, and distinguished from a crashing node", () =
   ]);
 });
 
-test("the operator reads a volume claim's resize error, and treats an unbound claim as empty unless it has a source", () => {
+test("the operator treats an unbound claim as empty unless it has a source", () => {
   const claimWith = (fields: Record<string, object>) =>
     observeClaim(clusterWith(), live(resources.claim, "data-store-0", fields));
-  const conditions = [{ type: "ControllerResizeError", status: "True", message: "no capacity" }];
-  assert.equal(claimWith({ status: { phase: "Bound", conditions } })?.resizeError, "no capacity");
   assert.equal(claimWith({ status: { phase: "Bound" } })?.isUnprovisioned, undefined);
   assert.equal(claimWith({})?.isUnprovisioned, true);
   const spec = { dataSource: { kind: "VolumeSnapshot", name: "monday" } };

@@ -5,13 +5,9 @@
 import type { RejectedPod } from "../../model/index.ts";
 import type { AbsenceMemory } from "../cache/missing-pods.ts";
 import type { KubeConnection } from "../client/connection.ts";
-import { at, type LiveObject, numberOf, textOf, timeOf } from "../client/decode-json.ts";
-import { isKubeError } from "../client/kube-error.ts";
+import { at, type LiveObject, numberOf, textOf } from "../client/decode-json.ts";
 import type { ObjectKey } from "../client/objects.ts";
-import { listObjects } from "../client/page-list.ts";
-import { resources } from "../client/resources.ts";
-
-const MESSAGE_CHARACTERS_MAX = 300;
+import { MESSAGE_CHARACTERS_MAX, readEvents, timesOf } from "./events.ts";
 
 export interface RejectionParts {
   readonly connection: KubeConnection;
@@ -45,20 +41,6 @@ function missingPods(set: LiveObject, pods: readonly LiveObject[]): readonly str
   return wanted.filter((pod) => !names.has(pod));
 }
 
-async function readEvents(
-  connection: KubeConnection,
-  { metadata: { namespace, uid } }: LiveObject,
-): Promise<readonly LiveObject[]> {
-  const scope = { resource: resources.event, namespace, fieldSelector: `regarding.uid=${uid}` };
-  try {
-    return (await listObjects(connection, scope)).objects;
-  } catch (error) {
-    // A failed read of the Events is harmless: only the explanation is missing.
-    if (!isKubeError(error)) throw error;
-    return [];
-  }
-}
-
 /** Matches notes like `create Pod store-0 in StatefulSet store failed error: …`, or a claim's. */
 const REPORTED = / Pod (\S+) in StatefulSet \S+ (?:failed error: (.*)|successful)$/s;
 
@@ -80,13 +62,4 @@ function rejectionOf(pod: string, events: readonly LiveObject[]): RejectedPod | 
     why: last.error.slice(0, MESSAGE_CHARACTERS_MAX),
     since: Math.max(success?.last ?? 0, Math.min(...since.map(({ first }) => first))),
   };
-}
-
-/** Returns when a Kubernetes Event first and last occurred, in ms. Reads deprecated fields too. */
-function timesOf(event: LiveObject): { readonly first: number; readonly last: number } {
-  const created = timeOf(event.metadata.creationTimestamp) ?? 0;
-  const first = timeOf(event["deprecatedFirstTimestamp"]) ?? timeOf(event["eventTime"]) ?? created;
-  const last = timeOf(event["deprecatedLastTimestamp"]) ?? 0;
-  const observed = timeOf(at(event, "series", "lastObservedTime")) ?? 0;
-  return { first, last: Math.max(first, last, observed) };
 }

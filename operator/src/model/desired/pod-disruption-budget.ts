@@ -4,7 +4,8 @@
  * It sets maxUnavailable, derived from the voters. With minAvailable = majority, a ready learner
  * would count as a voter, and two of three voters could be evicted. maxUnavailable counts all pods
  * that the StatefulSet wants, so a learner that isn't ready uses up the budget instead of adding to
- * it.
+ * it. New pods that are stuck don't: they can't become ready before the operator has added them as
+ * members, and it has lowered the budget again by then.
  */
 
 import type { KubeObject } from "../kube-object.ts";
@@ -20,26 +21,34 @@ import { childMetadata } from "./metadata.ts";
  *   drain can continue while one is already down.
  * - 1 or 2 voters, as the spec asks: 1. This loses the quorum, but 0 would block every drain
  *   forever. A user who runs so few has accepted downtime, and the data stays on the claim.
- * - 1 or 2 voters during a resize: 0. That lasts only seconds, and only the leader has the writes.
+ * - 1 or 2 voters during a resize: 0. An eviction would stop a store that is meant to survive it.
  * - No voters yet: all. Nodes aren't ready before the bootstrap, and there is nothing to lose.
  */
-export function evictionsMax(voters: number, replicas: number): number | "100%" {
+export function evictionsMax(voters: number, replicas: number, stuckPods = 0): number | "100%" {
   if (voters === 0) return "100%";
   const spare = Math.floor((voters - 1) / 2);
-  return voters === replicas ? Math.max(1, spare) : spare;
+  return stuckPods + (voters === replicas ? Math.max(1, spare) : spare);
 }
 
-export function buildPodDisruptionBudget({ cluster, voters }: DesiredInputs): KubeObject {
+/**
+ * Whether pods that aren't ready may be evicted regardless of the budget. Normally not: nodes that
+ * aren't ready during an election still hold votes, and evicting them all would turn a pause into a
+ * lost quorum. But IfHealthyBudget rejects them for as long as too few pods, or none, are ready.
+ */
+function mayEvictUnready({ cluster, voters, outage }: DesiredInputs): boolean {
+  return voters === 0 || (voters === 1 && cluster.spec.replicas === 1) || outage?.isDown === true;
+}
+
+export function buildPodDisruptionBudget(inputs: DesiredInputs): KubeObject {
+  const { cluster, voters, outage } = inputs;
   return {
     apiVersion: "policy/v1",
     kind: "PodDisruptionBudget",
     metadata: childMetadata(cluster, namesOf(cluster).podDisruptionBudget),
     spec: {
       selector: { matchLabels: selectorLabels(cluster.metadata.name) },
-      maxUnavailable: evictionsMax(voters, cluster.spec.replicas),
-      // Not AlwaysAllow: nodes that are not ready during an election still hold votes and data, and
-      // evicting them all at once would turn a pause into a lost quorum.
-      unhealthyPodEvictionPolicy: "IfHealthyBudget",
+      maxUnavailable: evictionsMax(voters, cluster.spec.replicas, outage?.stuckPods),
+      unhealthyPodEvictionPolicy: mayEvictUnready(inputs) ? "AlwaysAllow" : "IfHealthyBudget",
     },
   };
 }

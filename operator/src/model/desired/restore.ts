@@ -24,15 +24,17 @@ import {
   SHARDS_MAX,
   SUBJECT_ANNOTATION,
   shardName,
+  TASK_LABEL,
 } from "../names.ts";
 import { shardNumberOf, storeLabels, storeOf } from "../store.ts";
 import { archiveUrl, locationMounts, locationVolumes } from "./archive/location.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
-import { isJsonObject, type JsonObject } from "./json.ts";
+import { isJsonObject, type JsonObject, valueAt } from "./json.ts";
 import { childMetadata, claimMetadata, controllerRef } from "./metadata.ts";
 import { baseContainer } from "./pod/node-container.ts";
-import { basePodSpec, podSecurityContext } from "./pod/pod-template.ts";
+import { firstVolumePlacement, taskPlacement } from "./pod/placement.ts";
+import { basePodSpec, memberLabels, podSecurityContext } from "./pod/pod-template.ts";
 import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./pod/volumes.ts";
 import { claimSpec, newClaimAnnotations } from "./stateful-set.ts";
 
@@ -303,7 +305,11 @@ export function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
       ...(pod.mounts ?? []),
     ],
   };
-  const { labels } = cluster.spec.podTemplate;
+  const isTask = valueAt(target, "persistentVolumeClaim") === undefined;
+  const labels = {
+    ...cluster.spec.podTemplate.labels,
+    ...(isTask && { [TASK_LABEL]: pod.command }),
+  };
   const annotations = { ...cluster.spec.podTemplate.annotations, ...pod.annotations };
   const metadata = childMetadata(cluster, pod.name, { annotations });
   return withIntent({
@@ -312,6 +318,7 @@ export function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
     metadata: { ...metadata, labels: { ...labels, ...pod.labels, ...restorePodLabels(name) } },
     spec: {
       ...basePodSpec(cluster),
+      ...(isTask ? taskPlacement(cluster) : firstVolumePlacement(cluster, memberLabels(cluster))),
       restartPolicy: "Never",
       ...pod.spec,
       ...(initContainers.length === 0 ? {} : { initContainers }),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeCluster } from "../../../testing/model/plan.ts";
 import type { KVCluster } from "../api/types.ts";
-import { placement } from "./pod/pod-template.ts";
+import { placement } from "./pod/placement.ts";
 import { shardSpec } from "./shard.ts";
 import { certificateHosts, certificateSecretName, certifiedMembers, memberHosts } from "./tls.ts";
 
@@ -13,10 +13,13 @@ function secondShardOf(parent: KVCluster): KVCluster {
 }
 
 test("a shard's affinity and spread rules select the shard's own pods where the parent KVCluster's select the parent's", () => {
-  const rulesFor = (name: string) => {
+  const rulesFor = (name: string, ...added: readonly object[]) => {
     const labelSelector = {
       matchLabels: { "app.kubernetes.io/instance": name, "kvcluster.io/store": "demo" },
-      matchExpressions: [{ key: "kvcluster.io/cluster", operator: "In", values: [name, "other"] }],
+      matchExpressions: [
+        { key: "kvcluster.io/cluster", operator: "In", values: [name, "other"] },
+        ...added,
+      ],
     };
     const term = { topologyKey: "zone", labelSelector };
     return {
@@ -25,8 +28,9 @@ test("a shard's affinity and spread rules select the shard's own pods where the 
     };
   };
   const parent = makeCluster({ podTemplate: { labels: {}, annotations: {}, ...rulesFor("demo") } });
-  assert.deepEqual(placement(parent), rulesFor("demo"));
-  assert.deepEqual(placement(secondShardOf(parent)), rulesFor("demo-s2"));
+  const noTask = { key: "kvcluster.io/task", operator: "DoesNotExist" };
+  assert.deepEqual(placement(parent), rulesFor("demo", noTask));
+  assert.deepEqual(placement(secondShardOf(parent)), rulesFor("demo-s2", noTask));
 });
 
 test("a sharded store's TLS certificates include a shard's hosts from when it's added until it's deleted", () => {

@@ -8,6 +8,7 @@ import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
 import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./children/children.ts";
 import { type Facts, factsOf, isOutdated } from "./facts/facts.ts";
+import { outageOf } from "./facts/outage.ts";
 import { withInheritedStatus } from "./facts/recreation.ts";
 import { requeueMs } from "./limits.ts";
 import { planRequests } from "./recovery/requests.ts";
@@ -19,6 +20,7 @@ import { findAvailable } from "./status/available.ts";
 import { conditionOf } from "./status/condition.ts";
 import { statusEventsOf } from "./status/events.ts";
 import { findProgressing } from "./status/progressing.ts";
+import { areMembersSettled } from "./status/reasons.ts";
 import type { StatusSources } from "./status/status.ts";
 import { statusOf } from "./status/status.ts";
 import { runSteps } from "./steps/steps.ts";
@@ -53,7 +55,7 @@ export function createPlanner(
     const { replicas, quorum, restore, recovery } = facts;
     // If retained volumes hold a cluster, assume a voter, so that evictions are still limited.
     const voters = Math.max(quorum.voters, facts.inheritedId === null ? 0 : 1);
-    const wants = { replicas, image, voters, restore, recovery };
+    const wants = { replicas, image, voters, outage: outageOf(facts), restore, recovery };
     const children = planChildren(observed, defaults, wants);
     const current = withoutStaleRevision(facts, touchesStatefulSet(children.actions));
     const outcome = runSteps(current);
@@ -90,7 +92,7 @@ function planSharding(observed: Observed, facts: Facts, sources: StatusSources):
   const nothing = { actions: [], requests: [], progress: null };
   if (sharding === null && observed.parent === undefined) return nothing;
   const available = findAvailable(facts, sources.children);
-  const isSettled = findProgressing(facts, { ...sources, available }).reason === "AsSpecified";
+  const isSettled = areMembersSettled(findProgressing(facts, { ...sources, available }).reason);
   if (sharding !== null) return planShards({ facts, sharding, image: sources.image, isSettled });
   return isSettled ? { ...nothing, requests: spreadLeader(facts, observed.parent) } : nothing;
 }

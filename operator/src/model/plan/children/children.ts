@@ -9,6 +9,7 @@ import { issuerErrors, knownIssuer } from "../../desired/config/access-config-ma
 import { caCertsToPublish } from "../../desired/config/ca-config-map.ts";
 import { policyErrors } from "../../desired/config/policies.ts";
 import { differencesFrom } from "../../desired/difference.ts";
+import type { Outage } from "../../desired/inputs.ts";
 import { valueAt } from "../../desired/json.ts";
 import { additionsTo } from "../../desired/pod/additions.ts";
 import { mountErrors } from "../../desired/pod/volumes.ts";
@@ -45,6 +46,7 @@ export interface ChildrenWants {
   readonly image: string;
   /** The last known number of voters. */
   readonly voters: number;
+  readonly outage?: Outage;
   readonly restore: RestoreState | null;
   readonly recovery: Recovery | null;
 }

@@ -83,15 +83,46 @@ function objectError(object: KubeObject): string | null {
   return isBehind ? "was changed, and its controller hasn't reacted" : null;
 }
 
-/** Volume claims that are lost, unbound, or smaller than requested. */
-export function findVolumeProblems({ instances, replicas }: Facts): readonly Problem[] {
+function claimsInUse({ instances, replicas }: Facts): readonly ObservedClaim[] {
   return instances.flatMap(({ claim, ordinal }) =>
-    claim === null || claim.isDeleting || ordinal >= replicas ? [] : claimProblems(claim),
+    claim === null || claim.isDeleting || ordinal >= replicas ? [] : [claim],
   );
 }
 
-function claimProblems(claim: ObservedClaim): readonly Problem[] {
-  const { name, phase, requested, capacity, resizeError } = claim;
+/** Volume claims that are lost, unbound, or smaller than requested. */
+export function findVolumeProblems(facts: Facts): readonly Problem[] {
+  return claimsInUse(facts).flatMap((claim) => claimProblems(claim, facts.spec.storage.size));
+}
+
+/** Describes each volume that still has to grow to `spec.storage.size`. */
+export function describeGrowingVolumes(facts: Facts): readonly string[] {
+  return claimsInUse(facts)
+    .filter((claim) => isBelow(claim, claim.requested) && isBelow(claim, facts.spec.storage.size))
+    .map(describeGrowth);
+}
+
+function isBelow({ capacity }: ObservedClaim, size: string): boolean {
+  return capacity !== null && (compareQuantities(capacity, size) ?? 0) < 0;
+}
+
+/** What an expansion without an error waits for, by its stage. */
+const awaited = {
+  unstarted: "no controller has started to expand it",
+  volume: "waiting for the storage provider",
+  fileSystem:
+    "waiting for the kubelet to expand the file system; " +
+    "restart the pod if the driver can't do that while the volume is in use",
+  infeasible: "see its Events",
+} as const;
+
+function describeGrowth({ name, capacity, requested, resize }: ObservedClaim): string {
+  const verb = resize?.stage === "infeasible" ? "can't grow" : "hasn't grown";
+  const why = resize?.error ?? awaited[resize?.stage ?? "unstarted"];
+  return `volume claim ${name} ${verb} from ${capacity} to ${requested}: ${why}`;
+}
+
+function claimProblems(claim: ObservedClaim, size: string): readonly Problem[] {
+  const { name, phase, requested, resize } = claim;
   const reason = "VolumeFailing";
   const what = `volume claim ${name}`;
   if (phase === "Lost") return [{ reason, message: `${what} has lost its PersistentVolume` }];
@@ -99,9 +130,12 @@ function claimProblems(claim: ObservedClaim): readonly Problem[] {
     const grace = { symptom: claimUnbound(name), ms: PROVISIONED_WITHIN_MS };
     return [{ reason, message: `${what} isn't bound to a volume: check its Events`, grace }];
   }
-  if (capacity === null || (compareQuantities(capacity, requested) ?? 0) >= 0) return [];
-  const message = `${what} hasn't grown from ${capacity} to ${requested}`;
-  const ms = resizeError === undefined ? PROVISIONED_WITHIN_MS : DEGRADED_AFTER_MS;
-  const grace = { symptom: `ClaimResizing/${name}`, ms };
-  return [{ reason, message: `${message}: ${resizeError ?? "check its Events"}`, grace }];
+  if (!isBelow(claim, requested)) return [];
+  const isFinal = resize?.stage === "infeasible";
+  // Kubernetes retries other errors, and a single one, such as a write conflict, is normal.
+  const patienceMs = resize?.error === undefined ? PROVISIONED_WITHIN_MS : DEGRADED_AFTER_MS;
+  const grace = { symptom: `ClaimResizing/${name}`, ms: isFinal ? 0 : patienceMs };
+  // If the spec's size was set back, the claim keeps its request, but doesn't block the spec.
+  const stall = { stallsAfterMs: isFinal ? stallsAfterMs.rejected : stallsAfterMs.slow };
+  return [{ reason, message: describeGrowth(claim), grace, ...(isBelow(claim, size) && stall) }];
 }

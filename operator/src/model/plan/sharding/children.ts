@@ -75,11 +75,12 @@ function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
 function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
   const available = conditionOf(live?.status, "Available");
   if (given?.replicas === 0 || available?.reason === "Recovering") return true;
-  // A shard that only lacks a member isn't stuck, or it would get a new spec before it's tested.
-  const task = conditionOf(live?.status, "Progressing")?.reason;
-  const onlyLacksMember =
-    available?.status === "True" && (task === "WaitingForNodes" || task === "Replacing");
-  return conditionOf(live?.status, "Stalled")?.status === "True" && !onlyLacksMember;
+  // A shard that only lacks a member or space isn't stuck, or it would get an untested spec.
+  const task = conditionOf(live?.status, "Progressing")?.reason ?? "";
+  const isWorking =
+    available?.status === "True" &&
+    ["WaitingForNodes", "Replacing", "GrowingVolumes"].includes(task);
+  return conditionOf(live?.status, "Stalled")?.status === "True" && !isWorking;
 }
 
 function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClusterSpec {

@@ -108,7 +108,9 @@ export function findShardProgress(sharding: ShardingFacts, replicas: number): Pr
     return change === null ? [] : [about(shard, change)];
   });
   if (map === null) changes.push("waiting for shard 0 to confirm the shard map");
-  const busy = shards.filter((shard) => isJoined(shard) && !isSettled(shard.cluster));
+  const isGrowing = (shard: ShardFact): boolean =>
+    reportOf(shard, "Progressing")?.reason === "GrowingVolumes";
+  const busy = shards.filter((one) => isJoined(one) && (!isSettled(one.cluster) || isGrowing(one)));
   const message = [...changes, ...busy.map((one) => about(one, describeWork(one)))].join("; ");
   if (changes.length > 0) return { status: "True", reason: "Resharding", message };
   if (busy.length === 0) return null;

@@ -13,6 +13,7 @@ import { hasSharding } from "../../store.ts";
 import { inheritedStatus } from "../facts/recreation.ts";
 import type { StoreViews } from "../facts/store-views.ts";
 import { conditionOf } from "../status/condition.ts";
+import { areMembersSettled } from "../status/reasons.ts";
 
 export interface ShardFact extends ObservedShard {
   readonly name: string;
@@ -45,11 +46,11 @@ export function isJoined({ state }: Pick<ShardStatus, "state">): boolean {
   return state !== "Starting" && state !== "Removing";
 }
 
-/** Whether a shard runs as its spec says, and has no change under way. */
+/** Whether a shard's members run as its spec says, with no change under way. */
 export function isSettled(shard: KVCluster | null): boolean {
   if (shard === null || shard.status?.observedGeneration !== shard.metadata.generation)
     return false;
-  return conditionOf(shard.status, "Progressing")?.reason === "AsSpecified" && !isEdited(shard);
+  return areMembersSettled(conditionOf(shard.status, "Progressing")?.reason) && !isEdited(shard);
 }
 
 /** Returns the facts about the shards, or null unless the cluster is a sharded store's parent. */

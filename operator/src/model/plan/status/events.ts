@@ -13,7 +13,7 @@ import { event } from "../steps/step.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import { conditionOf } from "./condition.ts";
 import { describeMutated } from "./progressing.ts";
-import type { EventReason } from "./reasons.ts";
+import { areMembersSettled, type EventReason } from "./reasons.ts";
 
 export function statusEventsOf(
   facts: Facts,
@@ -175,7 +175,7 @@ function progressEvents(before: KVClusterStatus, status: KVClusterStatus): reado
   const isOwnEvent = reason === "ScalingUp" || reason === "ScalingDown" || reason === "Restoring";
   if (isOwnEvent) return [event(reason, message)];
   if (reason === "Rolling" && !ROLLS.has(was)) return [event("RollStarted", message)];
-  if (reason !== "AsSpecified") return [];
+  if (!areMembersSettled(reason)) return [];
   if (ROLLS.has(was)) return [event("RollDone", message)];
   return SCALES.has(was) ? [event("ScalingDone", message)] : [];
 }

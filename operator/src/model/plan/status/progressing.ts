@@ -2,6 +2,7 @@
 
 import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
+import { describeGrowingVolumes } from "../facts/object-health.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import { isBeyondRepair } from "./available.ts";
 import { conditionOf, type Finding } from "./condition.ts";
@@ -77,6 +78,10 @@ function findAwaited(facts: Facts): Progress {
     // Until Kubernetes observes the update, it's unknown which pods are outdated.
     const message = "waiting for Kubernetes to observe the updated StatefulSet";
     return { status: "True", reason: "Repairing", message };
+  }
+  const growing = describeGrowingVolumes(facts);
+  if (away.length === 0 && growing.length > 0) {
+    return { status: "True", reason: "GrowingVolumes", message: growing.join("; ") };
   }
   if (away.length === 0) {
     const message = `${members.length} of ${spec.replicas} nodes are voters and ready`;

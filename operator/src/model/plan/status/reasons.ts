@@ -35,6 +35,7 @@ export const conditionReasons = {
     "Rolling",
     "RollPaused",
     "RollFailing",
+    "GrowingVolumes",
     "MovingVolumes",
     "MoveBlocked",
     "Replacing",
@@ -101,6 +102,14 @@ export type ProgressingReason = (typeof conditionReasons.Progressing)[number];
 export type ArchivingReason = (typeof conditionReasons.Archiving)[number];
 export type RestorableReason = (typeof conditionReasons.Restorable)[number];
 export type DegradedReason = (typeof conditionReasons.Degraded)[number];
+
+/**
+ * Whether a reason of Progressing means that all members run as specified. A volume may never grow,
+ * and that must not hold up other shards, or the new shards that would relieve it.
+ */
+export function areMembersSettled(reason: string | undefined): boolean {
+  return reason === "AsSpecified" || reason === "GrowingVolumes";
+}
 
 /** The reasons of Events, each with its Event type. */
 export const eventReasons = {

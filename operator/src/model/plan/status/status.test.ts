@@ -98,6 +98,7 @@ const progressing: Readonly<Record<string, Scene>> = {
   ScalingDown: { spec: { replicas: 1 }, pods: 3 },
   ScaleDownBlocked: { spec: { replicas: 2 }, pods: 3, nodes: { 1: "starting" } },
   Rolling: { podChanges: { 2: old } },
+  GrowingVolumes: { claimChanges: { 2: { capacity: "1Mi" } } },
   MovingVolumes: { spec: { storage: fastStorage } },
   MoveBlocked: {
     spec: { replicas: 9, storage: fastStorage },

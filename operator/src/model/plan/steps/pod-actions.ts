@@ -4,6 +4,7 @@ import type { Action } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
+import { outageOf } from "../facts/outage.ts";
 
 /** Deletes a pod. A terminating pod is deleted again only after its grace period has ended. */
 export function deletePod({ now }: Facts, { pod }: Instance, why: string): readonly Action[] {
@@ -30,8 +31,9 @@ export function restartPod(
 }
 
 /** Reports whether the disruption budget allows an eviction. Pods that aren't ready use it up. */
-function isEvictionAllowed({ quorum, spec, statefulSet, instances }: Facts): boolean {
-  const allowed = evictionsMax(quorum.voters, spec.replicas);
+function isEvictionAllowed(facts: Facts): boolean {
+  const { quorum, spec, statefulSet, instances } = facts;
+  const allowed = evictionsMax(quorum.voters, spec.replicas, outageOf(facts).stuckPods);
   if (typeof allowed === "string") return true;
   const ready = instances.filter(({ pod }) => pod?.isReady === true && pod.deletingUntil === null);
   return (statefulSet?.replicas ?? spec.replicas) - ready.length < allowed;
