@@ -342,11 +342,11 @@ function restore(name: string, clusterName: string): object {
   };
 }
 
-test("an uncached observation lists the StatefulSet, pods and claims from the API server, but never lists Secrets", async (t) => {
+test("an uncached observation lists the StatefulSet, Services, pods and claims from the API server, but never lists Secrets", async (t) => {
   const bench = await start(t);
   const looking = bench.port.observe(cluster, "fresh");
   const paths: string[] = [];
-  for (let i = 0; i < 12; i++) {
+  for (let i = 0; i < 13; i++) {
     const request = await bench.server.next();
     paths.push(request.path);
     const selector = request.query("labelSelector");
@@ -359,6 +359,10 @@ test("an uncached observation lists the StatefulSet, pods and claims from the AP
       request.reply(200, { metadata: { resourceVersion: "1" }, items });
     } else if (request.path.endsWith("/kvrestores")) {
       const items = [restore("b", "store"), restore("c", "other"), restore("a", "store")];
+      request.reply(200, { metadata: { resourceVersion: "1" }, items });
+    } else if (request.path.endsWith("/services")) {
+      assert.equal(selector, "kvcluster.io/cluster in (store)");
+      const items = [{ metadata: { ...Object(wireObject("store", "1")).metadata, labels } }];
       request.reply(200, { metadata: { resourceVersion: "1" }, items });
     } else if (request.path.endsWith("/statefulsets/store")) {
       const metadata = { ...Object(wireStatefulSet).metadata, labels };
@@ -386,7 +390,7 @@ test("an uncached observation lists the StatefulSet, pods and claims from the AP
   ]);
   assert.equal(view.statefulSet?.replicas, 2);
   assert.equal(view.restores.map(({ metadata }) => metadata.name).join(), "a,b");
-  assert.deepEqual([...view.children.keys()], ["StatefulSet/store"]);
+  assert.deepEqual([...view.children.keys()], ["Service/store", "StatefulSet/store"]);
   assert.deepEqual(
     view.pods.map(({ name }) => name),
     ["store-0", "store-1"],

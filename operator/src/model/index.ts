@@ -138,9 +138,17 @@ export { renewalWants } from "./plan/secrets/certificates.ts";
 export { type Lifetime, planRenewal, type Renewal } from "./plan/secrets/renewal.ts";
 export { type NeededSecret, neededSecrets } from "./plan/secrets/secrets.ts";
 export { passwordChange } from "./plan/secrets/users.ts";
-export { conditionOf } from "./plan/status/condition.ts";
+export { conditionOf, hasNewAlarm } from "./plan/status/condition.ts";
 export { type EventReason, eventReasons } from "./plan/status/reasons.ts";
 export { withFailedAction } from "./plan/status/stalled.ts";
 export { compareQuantities, parseQuantity } from "./quantity.ts";
-export { hasSharding, isShard, namesOf, sharedChildren, storeOf } from "./store.ts";
+export {
+  hasSharding,
+  isShard,
+  namesOf,
+  restoreIdOf,
+  restoreTimeOf,
+  sharedChildren,
+  storeOf,
+} from "./store.ts";
 export { formatTime, parseTime } from "./time.ts";

@@ -22,6 +22,16 @@ export function hasSharding({ spec, status }: KVCluster): boolean {
   return spec.sharding !== undefined || status?.sharding !== undefined;
 }
 
+/** Returns the time that identifies the restore of all of a parent's shards. */
+export function restoreTimeOf({ metadata, status }: KVCluster): string {
+  return status?.sharding?.restoreTime ?? metadata.creationTimestamp;
+}
+
+/** Identifies the restore that a claim was created for. A shard's outlasts its parent's UID. */
+export function restoreIdOf(cluster: KVCluster): string {
+  return cluster.spec.shardOf?.restoreTime ?? storeOf(cluster).uid;
+}
+
 /** Returns the value of the nodes' setting `sharding.shard`, or null if it isn't set. */
 export function shardNumberOf(cluster: KVCluster): number | null {
   return cluster.spec.shardOf?.number ?? (hasSharding(cluster) ? 0 : null);

@@ -25,7 +25,7 @@ export function isStoreAction(action: Action): action is StoreAction {
 const decidedFresh: ReadonlySet<string> = new Set(["StatefulSet", "PersistentVolumeClaim", "Pod"]);
 
 /**
- * Reports whether an action is a repair: it's idempotent and takes nothing away from a member, so
+ * Reports whether an action is a repair: it's idempotent and deletes nothing, so
  * it can run on cached data, before the nodes are queried.
  */
 export function isRepair(action: Action): action is KubeAction {
@@ -35,10 +35,11 @@ export function isRepair(action: Action): action is KubeAction {
     case "refreshAccess":
     case "renewCertificates":
     case "resizeClaim":
-    case "setOwned":
       return true;
+    case "setOwned":
+      // An owner reference lets the garbage collector delete a volume claim or the key ring.
+      return !action.isOwned;
     case "apply":
-    case "deleteChild":
       return !decidedFresh.has(action.object.kind);
     default:
       return false;

@@ -1,15 +1,23 @@
 /** Holds a reconcile's latest view of the cluster, and the actions and status planned from it. */
-import type { EventIntent, KVCluster, NodeView, Observed, Plan } from "../model/index.ts";
+import {
+  type EventIntent,
+  hasNewAlarm,
+  type KVCluster,
+  type NodeView,
+  type Observed,
+  type Plan,
+} from "../model/index.ts";
 import { isStoreAction } from "./action-kinds.ts";
 import { ClusterLost, describeAction } from "./failure.ts";
 import { isManagedBy } from "./operator-class.ts";
-import type { KubeView, ReconcileOptions } from "./ports.ts";
+import type { KubeView, ReadMode, ReconcileOptions } from "./ports.ts";
 
 export class Decision {
   readonly #options: ReconcileOptions;
   #cluster: KVCluster;
   #observed: Observed | null = null;
   #plan: Plan | null = null;
+  #isFresh = false;
   #events: readonly EventIntent[] = [];
 
   constructor(options: ReconcileOptions, cluster: KVCluster) {
@@ -31,14 +39,20 @@ export class Decision {
     return this.#events;
   }
 
-  make(view: KubeView, nodes: readonly NodeView[]): Plan {
+  /** Whether the planned status reports trouble that the stored status doesn't. */
+  get isAlarming(): boolean {
+    return this.#plan !== null && hasNewAlarm(this.#cluster.status, this.#plan.status);
+  }
+
+  make(view: KubeView, nodes: readonly NodeView[], mode: ReadMode = "cached"): Plan {
+    this.#isFresh = mode === "fresh";
     const plan = this.#planOn({ ...view, nodes, now: this.#options.clock.now() });
     assertOneStoreAction(plan);
     this.#events = [...plan.statusEvents, ...plan.events];
     return plan;
   }
 
-  /** Discards the current plan and observed state, for when the nodes couldn't be queried. */
+  /** Discards the current plan and observed state, so that the status is left as it is. */
   drop(): void {
     this.#observed = null;
     this.#plan = null;
@@ -57,11 +71,15 @@ export class Decision {
     return found;
   }
 
-  /** Rereads the KVCluster and replans its status. Actions are left to the next reconcile. */
+  /**
+   * Rereads the KVCluster and replans its status. Actions are left to the next reconcile, and so is
+   * an alarm that only the new plan has, because the other objects may come from the caches.
+   */
   async renew(): Promise<void> {
     const cluster = await this.refresh();
     if (this.#observed === null) return;
     this.#events = this.#planOn({ ...this.#observed, cluster }).statusEvents;
+    if (this.isAlarming && !this.#isFresh) this.drop();
   }
 
   #planOn(observed: Observed): Plan {

@@ -14,7 +14,7 @@ import type {
 
 /**
  * `cached`: from the watch caches, which may be stale. `fresh`: a consistent read from the API
- * server (without a resourceVersion), required before any irreversible action.
+ * server (without a resourceVersion), required before any irreversible action or alarm.
  */
 export type ReadMode = "cached" | "fresh";
 
@@ -51,7 +51,7 @@ export interface KubePort {
   cluster(key: ClusterKey, mode?: ReadMode): Promise<KVCluster | null>;
   /**
    * Reads the Kubernetes objects of a cluster. Secrets are always read by name. `fresh` also reads
-   * the StatefulSet, pods and claims from the API server, and needs a fresh `cluster`.
+   * the StatefulSets, Services, pods and claims from the API server, and needs a fresh `cluster`.
    * @throws KubeError
    */
   observe(cluster: KVCluster, mode?: ReadMode): Promise<KubeView>;

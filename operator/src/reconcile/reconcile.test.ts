@@ -70,13 +70,45 @@ test("before an irreversible action such as deleting a pod, the operator plans a
 
 test("a node's response is attributed only to the queried pod, not to its replacement", async () => {
   const ports = new Ports();
-  ports.freshPods = [podAt("2.2.2.2")];
+  ports.queryNodes = async () => {
+    ports.freshPods = [podAt(`2.2.2.${ports.calls.length}`)];
+    return ports.queried;
+  };
   const seen: number[] = [];
   await run(ports, ({ nodes }) => {
     seen.push(nodes.length);
     return { actions: [addMember] };
   });
   assert.deepEqual(seen, [0, 1, 0]);
+});
+
+const alarm = {
+  ...({ type: "Available", status: "False", reason: "RecoveryRequired", message: "" } as const),
+  ...{ observedGeneration: 1, lastTransitionTime: "2026-01-01T00:00:00Z" },
+};
+
+test("an alarm from the caches isn't written if the fresh read fails", async () => {
+  const ports = new Ports();
+  ports.failing.set("observe fresh", codeError("unavailable"));
+  await run(ports, () => ({ actions: [], status: { conditions: [alarm] } }));
+  assert.deepEqual(ports.statuses, []);
+});
+
+test("an alarm from the caches isn't written after a conflict with a newer KVCluster", async () => {
+  const ports = new Ports();
+  ports.fresh = clusterWith({ image: "kv:2" });
+  await run(ports, ({ cluster }) => ({
+    actions: [],
+    status: cluster === ports.fresh ? { conditions: [alarm] } : { image: "kv:1" },
+  }));
+  assert.deepEqual(ports.statuses, []);
+});
+
+test("an alarm that the status already has costs no fresh read", async () => {
+  const ports = new Ports();
+  ports.cached = clusterWith({ conditions: [alarm] });
+  await run(ports, always());
+  assert.ok(!ports.calls.includes("observe fresh"));
 });
 
 test("the operator rereads the cluster, bypassing its cache, right before it changes the StatefulSet's replicas", async () => {

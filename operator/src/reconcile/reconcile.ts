@@ -5,14 +5,15 @@
  *
  * The order keeps it safe. Kubernetes objects are repaired from the caches before the nodes are
  * queried, so an unavailable store never blocks a repair. Irreversible actions and all requests to
- * the store are planned on a fresh read. At most one action changes its members or shards in a
- * pass. The status is written even if actions failed.
+ * the store are planned on a fresh read, and so is a status that raises an alarm. At most one action
+ * changes its members or shards in a pass. The status is written even if actions failed.
  */
 import {
   conditionOf,
   type KVCluster,
   type KVClusterStatus,
   type NodeView,
+  type ObservedPod,
   trustedCaCerts,
 } from "../model/index.ts";
 import { isRepair } from "./action-kinds.ts";
@@ -109,16 +110,29 @@ export class Pass {
     const access = await this.#askNodes(seen);
     if (access === null) return decision.drop();
     const { actions } = decision.make(seen, access.nodes);
-    if (runner.remaining(actions).every(isRepair)) await runner.execute(actions, access);
-    else await this.#workOnFreshRead(seen, access);
+    const isRoutine = runner.remaining(actions).every(isRepair) && !decision.isAlarming;
+    if (isRoutine) await runner.execute(actions, access);
+    else await this.#workOnFreshRead(access);
   }
 
-  async #workOnFreshRead(seen: KubeView, access: StoreAccess): Promise<void> {
-    const cluster = await this.#decision.refresh();
-    const now = await this.#options.kube.observe(cluster, "fresh");
-    const nodes = access.nodes.filter((node) => isSamePod(node, seen, now));
-    const { actions } = this.#decision.make(now, nodes);
+  async #workOnFreshRead(cached: StoreAccess): Promise<void> {
+    // If a read fails, an alarm from the caches must not be written.
+    if (this.#decision.isAlarming) this.#decision.drop();
+    let access: StoreAccess | null = cached;
+    let now = await this.#readFresh();
+    // A pod that the cache didn't show wasn't queried, and would count as unreachable.
+    if (now.pods.some((pod) => pod.ip !== null && !wasAsked(cached, pod))) {
+      access = await this.#askNodes(now);
+      if (access === null) return this.#decision.drop();
+      now = await this.#readFresh();
+    }
+    const nodes = responsesOf(access, now.pods);
+    const { actions } = this.#decision.make(now, nodes, "fresh");
     await this.#runner.execute(actions, { ...access, pods: now.pods, nodes });
+  }
+
+  async #readFresh(): Promise<KubeView> {
+    return await this.#options.kube.observe(await this.#decision.refresh(), "fresh");
   }
 
   /**
@@ -169,9 +183,13 @@ export class Pass {
   }
 }
 
+function wasAsked({ pods }: StoreAccess, { uid, ip }: ObservedPod): boolean {
+  return pods.some((pod) => pod.uid === uid && pod.ip === ip);
+}
+
 /** A response is valid only for the pod that was queried, not for a new pod of the same name. */
-function isSamePod(node: NodeView, seen: KubeView, now: KubeView): boolean {
-  const asked = seen.pods.find(({ name }) => name === node.pod);
-  const found = now.pods.find(({ name }) => name === node.pod);
-  return asked !== undefined && asked.uid === found?.uid && asked.ip === found.ip;
+function responsesOf(access: StoreAccess, pods: readonly ObservedPod[]): readonly NodeView[] {
+  return access.nodes.filter((node) =>
+    pods.some((pod) => pod.name === node.pod && wasAsked(access, pod)),
+  );
 }

@@ -4,6 +4,7 @@
  */
 
 import type { KVCluster } from "../../src/model/index.ts";
+import { restoreIdOf } from "../../src/model/index.ts";
 import { claimName } from "../../src/model/names.ts";
 import type {
   ObservedClaim,
@@ -193,9 +194,9 @@ export class SimKubernetes {
   }
 
   /** Creates the first pod's volume claim ahead of the StatefulSet, to restore a backup into. */
-  createRestoreClaim(size: string): void {
+  createRestoreClaim(size: string, restoreId: string): void {
     const claim = this.#newClaim(0, size);
-    this.claims.push({ ...claim, capacity: size, isOwned: true, isForRestore: true });
+    this.claims.push({ ...claim, capacity: size, isOwned: true, restoreId });
   }
 
   createSalvageClaim(
@@ -227,7 +228,6 @@ export class SimKubernetes {
       requested,
       capacity: null,
       isOwned: false,
-      isForRestore: false,
       disk: null,
       isDeleting: false,
       createdAt: this.now,
@@ -385,7 +385,10 @@ export class SimKubernetes {
       });
   }
 
-  observedClaims(cluster: KVCluster | null): readonly ObservedClaim[] {
+  observedClaims(
+    cluster: KVCluster | null,
+    restoreId = cluster && restoreIdOf(cluster),
+  ): readonly ObservedClaim[] {
     return [...this.claims, ...this.inactiveClaims]
       .map(
         (claim): ObservedClaim => ({
@@ -399,7 +402,7 @@ export class SimKubernetes {
           ...claim.storageClass,
           isDeleting: claim.isDeleting,
           isOwned: claim.isOwned,
-          isForRestore: claim.isForRestore,
+          isForRestore: claim.restoreId === restoreId,
           generation: claim.generation,
           isSuperseded: claim.isSuperseded === true,
           ...(claim.salvage === undefined ? {} : { salvage: claim.salvage }),

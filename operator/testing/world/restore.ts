@@ -15,7 +15,7 @@ const RUNS_MS = 10_000;
 const RUNNING = { type: "running", problem: null } as const;
 
 interface ToolPod<Outcome> {
-  readonly fixed: Omit<ObservedPlanPod, "outcome">;
+  fixed: Omit<ObservedPlanPod, "outcome">;
   readonly args: readonly string[];
   readonly endsAt: number;
   outcome: Outcome;
@@ -67,13 +67,23 @@ export class SimRestore {
     return true;
   }
 
+  /** Simulates the garbage collector after the pods' owner was deleted. */
+  loseOwner(how: "delete" | "orphan"): void {
+    for (const pod of [this.#pod, this.#planPod]) {
+      if (pod === null) continue;
+      if (how === "delete") this.deletePod(pod.fixed.uid);
+      pod.fixed = { ...pod.fixed, isLeaving: true };
+    }
+  }
+
   promote(uid: string, plan: string): void {
     if (this.#pod?.fixed.uid === uid) this.#pod.plan = plan;
   }
 
   discardClaim(): void {
     const claim = this.#world.kubernetes.claimAt(0);
-    if (!claim?.isForRestore || this.#pod !== null) throw new Violation("a used claim is deleted");
+    if (claim?.restoreId === undefined || this.#pod !== null)
+      throw new Violation("a used claim is deleted");
     claim.isDeleting = true;
   }
 
@@ -90,7 +100,12 @@ export class SimRestore {
     if (this.#pod === null) return null;
     const { fixed, outcome, endsAt, plan } = this.#pod;
     const isReady = this.#world.kubernetes.now >= endsAt && this.archive.error === null;
-    return { ...fixed, outcome, isReady, hasPlan: plan !== undefined };
+    return {
+      ...fixed,
+      outcome: fixed.isLeaving ? RUNNING : outcome,
+      isReady,
+      hasPlan: plan !== undefined,
+    };
   }
 
   observePlanPod(): ObservedPlanPod | null {

@@ -44,6 +44,8 @@ export class SimShardMap {
   isFull = false;
   /** The ID of a cluster that has lost committed writes. */
   rolledBackId: string | null = null;
+  /** Whether that cluster has also lost its joining, so that it doesn't know of the store. */
+  isUnjoined = false;
   #previous: MapState = NO_MAP;
   #delayed: { readonly request: ShardingRequest; readonly at: number }[] = [];
   readonly #home: World;
@@ -57,6 +59,7 @@ export class SimShardMap {
   }
 
   isDetached(shard: World): boolean {
+    if (this.isUnjoined && shard.store.clusterId === this.rolledBackId) return true;
     const { shards } = (shard === this.#home && this.salvaged) || this.current;
     if (shards.length <= 1) return shard !== this.#home;
     return shards[shard.shards.indexOf(shard)]?.clusterId !== shard.store.clusterId;

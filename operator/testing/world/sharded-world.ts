@@ -9,6 +9,7 @@ import {
   childKey,
   type KubeObject,
   type KVClusterSpec,
+  restoreTimeOf,
   shardName,
   sharedChildren,
 } from "../../src/model/index.ts";
@@ -55,12 +56,13 @@ export class ShardedWorld implements Sharding {
   relativesOf(shard: World): ReturnType<Sharding["relativesOf"]> {
     const children = new Map(shard.children);
     if (shard === this.parent) {
+      const owner = shard.findCluster();
       const shards = this.shards.slice(1).map((one, index) => ({
         number: index + 1,
         cluster: one.findCluster(),
         children: [...one.children.values()],
         pods: one.kubernetes.observedPods(),
-        claims: one.kubernetes.observedClaims(null),
+        claims: one.kubernetes.observedClaims(owner, owner && restoreTimeOf(owner)),
       }));
       return { children, shards };
     }
@@ -78,7 +80,9 @@ export class ShardedWorld implements Sharding {
 
   report(shard: World, pod: SimPod): ShardsReport {
     // Another shard's response matters only if it reports a rollback.
-    const matters = shard === this.parent || shard.store.clusterId === this.map.rolledBackId;
+    const { clusterId } = shard.store;
+    const isAware = clusterId === this.map.rolledBackId && !this.isDetached(shard);
+    const matters = shard === this.parent || isAware;
     const isAsked = matters && shard.nodes.diskOf(pod)?.nodeId === shard.store.leader;
     const isSetUp = shard !== this.parent || shard.shardedRevisions.has(pod.revision);
     return {

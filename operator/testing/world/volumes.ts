@@ -27,8 +27,8 @@ export interface SimClaim {
   capacity: string | null;
   /** Whether the KVCluster owns the claim, so that both are deleted together. */
   isOwned: boolean;
-  /** Whether the current KVCluster, or its current parent, created the claim for a restore. */
-  isForRestore: boolean;
+  /** Identifies the restore that the claim was created for, if any. */
+  readonly restoreId?: string;
   readonly generation: number;
   isSuperseded?: boolean;
   salvage?: NonNullable<ObservedClaim["salvage"]>;

@@ -17,7 +17,13 @@ import type {
   KVClusterStatus,
   ObservedSecret,
 } from "../../src/model/index.ts";
-import { generationOfTemplate, RESTART_ANNOTATION, SHARD_LABEL } from "../../src/model/names.ts";
+import {
+  generationOfTemplate,
+  RESTART_ANNOTATION,
+  RESTORE_ANNOTATION,
+  SHARD_LABEL,
+} from "../../src/model/names.ts";
+import { formatTime } from "../../src/model/time.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { makeCluster } from "../model/plan.ts";
 import { SimCertificates } from "./certificates.ts";
@@ -173,12 +179,11 @@ export class World {
 
   create(spec: Partial<KVClusterSpec> = {}, given: object = {}): void {
     this.#clustersCreated += 1;
-    for (const { kubernetes } of this.parent === null ? this.shards : []) {
-      for (const claim of kubernetes.claims) claim.isForRestore = false;
-    }
     const cluster = makeCluster(spec);
     const uid = `uid-${this.name}-${this.#clustersCreated}`;
-    this.#save({ ...cluster, metadata: { ...cluster.metadata, ...given, uid } });
+    const firstMs = Date.parse(cluster.metadata.creationTimestamp);
+    const creationTimestamp = formatTime(firstMs + 1_000 * (this.#clustersCreated - 1));
+    this.#save({ ...cluster, metadata: { ...cluster.metadata, creationTimestamp, ...given, uid } });
   }
 
   editSpec(changes: Partial<KVClusterSpec>): void {
@@ -223,6 +228,7 @@ export class World {
         this.deleteChild(key);
     }
     this.certificates.deleteOwned();
+    this.restore.loseOwner("delete");
     for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
     for (const [name, { isOwned }] of this.secrets) if (isOwned) this.secrets.delete(name);
     for (const claim of kubernetes.claims.filter(({ isOwned }) => isOwned)) {
@@ -238,6 +244,7 @@ export class World {
   }
 
   #disown(): void {
+    this.restore.loseOwner("orphan");
     for (const [key, child] of this.children) {
       const { ownerReferences: _, ...metadata } = child.metadata;
       this.children.set(key, { ...child, metadata });
@@ -431,7 +438,8 @@ export class World {
     if (this.recovery.apply(object)) return;
     if (object.kind === "Pod") this.restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {
-      this.kubernetes.createRestoreClaim(sizeOf(object));
+      const restoreId = object.metadata.annotations?.[RESTORE_ANNOTATION] ?? "";
+      this.kubernetes.createRestoreClaim(sizeOf(object), restoreId);
     } else this.#applyChild(object);
   }
 

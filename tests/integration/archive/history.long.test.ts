@@ -6,6 +6,7 @@ import type { RestorePlan } from "@kvcluster/protocol";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
+import { lose, rebuild, recover } from "../sharding/recovery.test-kit.ts";
 import {
   archived,
   contentsOf,
@@ -125,6 +126,41 @@ scenario(
     assert.equal((await archive.list()).length, 1);
   },
 );
+
+for (const remedy of ["rebuilt from the archive", "abandoned"] as const) {
+  scenario(`a shard that was rolled back to before it joined can be ${remedy}`, async (archive) => {
+    const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
+    archive.clusters.push(...store.shards);
+    await store.form();
+    const rollBack = await snapshotDisks(archive, store.shard(1).nodes);
+    await eventually("shard 1 is back", () => store.via(1).cluster());
+    await store.configure();
+    await store.move("", 0);
+    await store.move("b/", 1);
+    const site = new Site(store.shard(0));
+    await site.save("a/kept");
+    await site.save("b/order");
+    await rollBack();
+    // The operator relies on these two reports.
+    await eventually("shard 0 reports it", async () => {
+      return (await site.client.admin.shards()).shards[1]?.rolledBack === true;
+    });
+    await eventually("its leader is detached", async () => {
+      const { role, detached } = await store.via(1).readiness();
+      return role === "leader" && detached === true;
+    });
+    const lostId = await lose(store, 1);
+    const isAbandoned = remedy === "abandoned";
+    const source = isAbandoned
+      ? ["--abandon", lostId]
+      : ["--replace", lostId, "--archive", archive.url];
+    await rebuild(store, 1, source);
+    await recover(store);
+    await site.save("b/next");
+    const kept = { "a/kept": "", "b/next": "", ...(isAbandoned ? {} : { "b/order": "" }) };
+    assert.deepEqual(await contentsOf(store.via(1)), kept);
+  });
+}
 
 scenario(
   "a store that was demoted to read-only accepts writes again only after the archive records its promotion",

@@ -51,6 +51,8 @@ interface Snapshot {
   readonly view: Omit<KubeView, "cluster">;
 }
 
+export type CacheKind = "clusters" | "children" | "pods" | "claims" | "restores";
+
 const defaults: OperatorDefaults = {
   image: "kv:1",
   operatorNamespace: "kvcluster-system",
@@ -70,6 +72,7 @@ export class OperatorProcess {
   readonly #history: Snapshot[] = [];
   /** For each object kind, the newest version of the world that the operator's cache has shown. */
   readonly #seen = new Map<string, number>();
+  readonly #frozen = new Map<string, Snapshot>();
   #taken = 0;
   readonly #mutations = new MutationMemory();
   readonly #killed = Promise.withResolvers<"killed">();
@@ -95,6 +98,11 @@ export class OperatorProcess {
     return await Promise.race([this.#killed.promise, reconcile(parts, this.#key)]);
   }
 
+  /** Stops the cache of one kind at the current state, like a watch that silently hangs. */
+  freeze(kind: CacheKind): void {
+    this.#frozen.set(kind, this.#snapshot());
+  }
+
   get #key(): ClusterKey {
     return { namespace: "test", name: this.#world.name };
   }
@@ -112,6 +120,8 @@ export class OperatorProcess {
 
   /** Simulates a stale informer cache: returns a state that is up to `lateBy` updates old. */
   #cached(kind: string): Snapshot {
+    const frozen = this.#frozen.get(kind);
+    if (frozen !== undefined) return frozen;
     const { lateBy = 0, random } = this.#options;
     // Half of the time, the cache has the maximum lag, as if an event had been lost.
     const behind = random === undefined || random.chance(0.5) ? lateBy : random.below(lateBy + 1);
@@ -174,13 +184,14 @@ export class OperatorProcess {
     };
   }
 
-  /** Returns a KVCluster's parent or shards. Their pods and claims always come from the cache. */
+  /** Returns a KVCluster's parent or shards. */
   #observeRelatives(cluster: KVCluster, mode: ReadMode): Pick<KubeView, "shards" | "parent"> {
     const { sharding } = this.#world;
     if (sharding === null) return {};
     const { parent, shards = [] } =
       mode === "fresh" ? sharding.relativesOf(this.#world) : this.#cached("clusters").view;
     if (!hasSharding(cluster)) return parent === undefined ? { shards: [] } : { parent };
+    if (mode === "fresh") return { shards };
     const [children, pods, claims] = ["children", "pods", "claims"].map(
       (kind) => this.#cached(kind).view.shards,
     );

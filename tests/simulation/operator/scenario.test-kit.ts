@@ -4,7 +4,12 @@ import type { KVCluster, KVClusterSpec } from "../../../operator/src/model/index
 import type { Planner, ReconcileResult } from "../../../operator/src/reconcile/index.ts";
 import { createRandom } from "../../../operator/testing/world/random.ts";
 import { World } from "../../../operator/testing/world/world.ts";
-import { type Kill, OperatorProcess, type ProcessOptions } from "./operator-process.test-kit.ts";
+import {
+  type CacheKind,
+  type Kill,
+  OperatorProcess,
+  type ProcessOptions,
+} from "./operator-process.test-kit.ts";
 
 /** One event of a scenario. The cluster settles after each one. */
 export type Step = (world: World) => void;
@@ -64,6 +69,10 @@ export class Stage {
   /** Reconciles and advances time `count` times. */
   async passes(count: number): Promise<void> {
     for (let pass = 0; pass < count; pass += 1) await this.pass();
+  }
+
+  freeze(kind: CacheKind): void {
+    this.#process.freeze(kind);
   }
 
   #restart(kill: Kill | null): void {

@@ -280,13 +280,46 @@ test("a shard with a quorum is recovered only once its leader reports that it wa
   assert.match(condition(parent, "Available"), /^True/);
 });
 
+const { backup = assert.fail() } = clusterWith({ backup: { s3: { url: "s3://b/p" } } }).spec;
+
+for (const source of ["Archive", "None"] as const) {
+  test(`a shard that was rolled back to before it joined is reported, and the advice replaces it (source: ${source})`, async () => {
+    const stage = await installed({
+      ...small,
+      replicas: 3,
+      ...(source === "Archive" && { backup }),
+    });
+    const [parent, child] = stage.world.shards;
+    const { kubernetes } = child;
+    child.mayLoseData = true;
+    Object.assign(stage.world.map, { rolledBackId: child.store.clusterId, isUnjoined: true });
+    await stage.wait(2);
+    assert.match(
+      condition(parent, "Available"),
+      /^False ShardUnavailable: shard 1 .*before it joined/,
+    );
+    assert.match(condition(child, "Available"), /^False RecoveryRequired: .*before it joined/);
+    const advice = condition(parent, "Available");
+    assert.match(advice, source === "Archive" ? /recover demo-s1`/ : /recover demo-s1 --abandon`/);
+    const doomed = /delete ([^`]*)`/.exec(advice)?.[1]?.split(" ") ?? [];
+    for (const claim of kubernetes.claims) claim.isDeleting = doomed.includes(`pvc/${claim.name}`);
+    for (const pod of kubernetes.pods)
+      if (doomed.includes(`pod/${pod.name}`)) kubernetes.deletePod(pod);
+    await stage.until(() => condition(child, "Available").startsWith("False DataLost"));
+    child.recovery.request("recovery", { abandon: source === "None" });
+    await stage.settle();
+    const { status } = child.recovery.get();
+    assert.partialDeepStrictEqual(status, { phase: "Succeeded", newest: { source } });
+    assert.equal(stage.world.map.current.shards[1]?.clusterId, status?.clusterId);
+  });
+}
+
 test("shard 0 isn't abandoned, even if a KVRestore asks for it", async () => {
   const stage = await installed(small);
   await loseVolumes(stage, stage.parent);
   await assertNoSurvivor(stage, stage.parent, true);
 });
 
-const { backup = assert.fail() } = clusterWith({ backup: { s3: { url: "s3://b/p" } } }).spec;
 for (const number of [0, 1] as const) {
   test(`shard ${number} is rebuilt from the archive if no member has data, even if it may be abandoned`, async () => {
     const stage = await installed({ ...small, backup });

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
-import { endState, install, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
+import { conditionOf, endState, install, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
 import { scenarios } from "./scenarios.test-kit.ts";
 
 const SEEDS = isLong ? 4 : 1;
@@ -43,4 +43,51 @@ test("a store is never bootstrapped twice, even if the operator's stale cache do
     assert.deepEqual([degraded?.status, degraded?.reason], ["True", "DataLost"], `seed ${seed}`);
     assert.equal(clusterId, world.store.clusterId);
   }
+});
+
+test("a cache that still shows unbound claims during an election doesn't give RecoveryRequired", async () => {
+  const stage = new Stage();
+  const { world } = stage;
+  world.create();
+  while (world.kubernetes.claims.length < 3) await stage.pass();
+  const capacities = world.kubernetes.claims.map(({ capacity }) => capacity);
+  for (const claim of world.kubernetes.claims) claim.capacity = null;
+  stage.freeze("claims");
+  for (const [at, claim] of world.kubernetes.claims.entries())
+    claim.capacity = capacities[at] ?? null;
+  await stage.passes(40);
+  for (const pod of world.kubernetes.pods) world.kubernetes.deletePod(pod);
+  for (let pass = 0; pass < 20; pass += 1) {
+    await stage.pass();
+    assert.doesNotMatch(conditionOf(stage, "Available").message, /lost its volume/);
+    assert.equal(conditionOf(stage, "Stalled").status, "False");
+  }
+});
+
+test("a cache that still shows replaced pods raises no alarm", async () => {
+  const stage = await install();
+  const { kubernetes } = stage.world;
+  stage.freeze("pods");
+  for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
+  for (let tick = 0; tick < 20; tick += 1) stage.world.tick();
+  for (let pass = 0; pass < 20; pass += 1) {
+    await stage.pass();
+    const seen = ["Available", "Degraded"].map((type) => conditionOf(stage, type).status);
+    assert.deepEqual(seen, ["True", "False"]);
+  }
+});
+
+test("a cache that still shows a reverted whenDeleted: Delete doesn't make the claims deletable", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { storage } = world.cluster.spec;
+  const retention = { ...storage.retention, whenDeleted: "Delete" } as const;
+  world.editSpec({ storage: { ...storage, retention } });
+  stage.freeze("clusters");
+  world.editSpec({ storage });
+  await stage.pass();
+  assert.deepEqual(
+    world.kubernetes.claims.filter(({ isOwned }) => isOwned),
+    [],
+  );
 });

@@ -11,6 +11,7 @@ import {
   ordinalOf,
   RESTORE_ANNOTATION,
   recoveredAnnotations,
+  restoreIdOf,
   SUBJECT_ANNOTATION,
   SUPERSEDED_LABEL,
   storeOf,
@@ -38,7 +39,11 @@ function resizeErrorOf(status: unknown): string | null {
 }
 
 /** Returns the planner's view of a claim, or null if it has our labels but fits no pod's name. */
-export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
+export function observeClaim(
+  cluster: KVCluster,
+  claim: LiveObject,
+  restoreId: string = restoreIdOf(cluster),
+): ObservedClaim | null {
   const { name, uid, creationTimestamp, deletionTimestamp } = claim.metadata;
   const [template = ""] = name.split("-", 1);
   const generation = generationOfTemplate(template);
@@ -65,7 +70,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     isDeleting: deletionTimestamp !== undefined,
     isOwned: isOwnedBy(claim.metadata, owner),
     hasDeletedOwner: isOwnedByEarlier(claim.metadata, owner),
-    isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === owner,
+    isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === restoreId,
     generation,
     isSuperseded: claim.metadata.labels?.[SUPERSEDED_LABEL] === "true",
     ...salvageOf(claim),

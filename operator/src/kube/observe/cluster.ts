@@ -17,7 +17,7 @@ import {
   sharedChildren,
   storeOf,
 } from "../../model/index.ts";
-import type { ClusterKey, KubeView, ReadMode } from "../../reconcile/index.ts";
+import type { KubeView, ReadMode } from "../../reconcile/index.ts";
 import type { Caches } from "../cache/caches.ts";
 import type { AbsenceMemory } from "../cache/missing-pods.ts";
 import type { MutationMemory } from "../cache/mutation-memory.ts";
@@ -67,8 +67,8 @@ export async function observeCluster(
   cluster: KVCluster,
   mode: ReadMode,
 ): Promise<KubeView> {
-  const { name, namespace } = cluster.metadata;
-  const cached = readCaches(parts, { name, namespace });
+  const { name } = cluster.metadata;
+  const cached = readCaches(parts, cluster);
   const { connection } = parts;
   const [raw, { secrets, unmanaged }, { certificates, ...others }, configMaps, certManager] =
     await Promise.all([
@@ -93,11 +93,7 @@ export async function observeCluster(
   return {
     cluster,
     ...(await observeRelatives(parts, cluster, mode)),
-    children: byKindAndName([
-      ...raw.children,
-      ...certManager.objects,
-      ...readShared(parts, cluster),
-    ]),
+    children: byKindAndName([...raw.children, ...certManager.objects]),
     mutations: parts.mutations.of(cluster.metadata),
     secrets,
     passwords: await readPasswords(connection, cluster),
@@ -130,8 +126,9 @@ function restoresOf({ metadata }: KVCluster, all: readonly unknown[]): readonly 
     );
 }
 
-function readCaches({ caches }: ObserveParts, key: ClusterKey): Raw {
-  const children = caches.childrenOf(key);
+function readCaches({ caches }: ObserveParts, cluster: KVCluster): Raw {
+  const key = { namespace: cluster.metadata.namespace, name: cluster.metadata.name };
+  const children = [...caches.childrenOf(key), ...readShared(caches, cluster)];
   return {
     statefulSet: children.find((child) => isStatefulSet(child, key.name)) ?? null,
     pods: caches.podsOf(key),
@@ -141,7 +138,7 @@ function readCaches({ caches }: ObserveParts, key: ClusterKey): Raw {
   };
 }
 
-function readShared({ caches }: ObserveParts, cluster: KVCluster): readonly LiveObject[] {
+function readShared(caches: Caches, cluster: KVCluster): readonly LiveObject[] {
   const shared = sharedChildren(cluster);
   const parent = { namespace: cluster.metadata.namespace, name: storeOf(cluster).name };
   const children = shared.length === 0 ? [] : caches.childrenOf(parent);
@@ -150,25 +147,45 @@ function readShared({ caches }: ObserveParts, cluster: KVCluster): readonly Live
 
 async function readFresh(
   connection: KubeConnection,
-  { metadata }: KVCluster,
+  cluster: KVCluster,
   cachedChildren: readonly LiveObject[],
 ): Promise<Raw> {
-  const { name, namespace } = metadata;
+  const { name, namespace } = cluster.metadata;
   const labelSelector = `${POD_SELECTOR},${INSTANCE_LABEL}=${name}`;
   const list = (resource: Resource): Promise<readonly LiveObject[]> =>
     listObjects(connection, { resource, namespace, labelSelector }).then(({ objects }) => objects);
   const key = { namespace, name: childNames(name).statefulSet };
-  const [found, pods, claims, { objects: restores }] = await Promise.all([
+  const [found, pods, claims, { objects: restores }, services] = await Promise.all([
     readObject(connection, { resource: resources.statefulSet, key }),
     list(resources.pod),
     list(resources.claim),
     listObjects(connection, { resource: resources.kvRestore, namespace }),
+    readServices(connection, cluster),
   ]);
   // A StatefulSet that lost our label counts as missing, so the next apply restores the label.
   const statefulSet = found !== null && labelOf(found, CLUSTER_LABEL) === name ? found : null;
-  const others = cachedChildren.filter((child) => !isStatefulSet(child, name));
+  const others = [
+    ...cachedChildren.filter((child) => !isStatefulSet(child, name) && child.kind !== "Service"),
+    ...services,
+  ];
   const children = statefulSet === null ? others : [...others, statefulSet];
   return { statefulSet, pods, claims, children, restores };
+}
+
+/** Lists a cluster's own Services, and the one that a shard shares with its parent. */
+async function readServices(
+  connection: KubeConnection,
+  cluster: KVCluster,
+): Promise<readonly LiveObject[]> {
+  const { name, namespace } = cluster.metadata;
+  const labelSelector = `${CLUSTER_LABEL} in (${[...new Set([name, storeOf(cluster).name])]})`;
+  const scope = { resource: resources.service, namespace, labelSelector };
+  const { objects } = await listObjects(connection, scope);
+  const shared = sharedChildren(cluster);
+  return objects.filter(
+    (one) =>
+      labelOf(one, CLUSTER_LABEL) === name || shared.includes(`Service/${one.metadata.name}`),
+  );
 }
 
 function isStatefulSet({ kind, metadata }: KubeObject, cluster: string): boolean {

@@ -19,6 +19,7 @@ const savedFields = [
   "replacing",
   "storageMove",
   "sharding",
+  "restore",
 ] as const;
 
 export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & {
@@ -27,15 +28,27 @@ export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & 
 
 type Annotations = Readonly<Record<string, string>>;
 
-/** A placeholder for `status.sharding`, so that a recreated KVCluster queries the shard map. */
-const SHARDED: KVClusterStatus["sharding"] = { ready: "", mapVersion: 1, shards: [] };
-
-function savedPartOf(status: object): object {
+function savedFieldsOf(status: object): object {
   return Object.fromEntries(
-    Object.entries(status)
-      .filter(([field]) => savedFields.some((saved) => saved === field))
-      .map(([field, value]) => [field, field === "sharding" ? SHARDED : value]),
+    Object.entries(status).filter(([field]) => savedFields.some((saved) => saved === field)),
   );
+}
+
+/**
+ * Leaves out what the shard map tells, which a recreated KVCluster queries because it inherits
+ * `status.sharding`. The rest describes only unfinished work, so it rarely changes.
+ */
+function savedPartOf({ sharding, restore, ...status }: KVClusterStatus): object {
+  if (sharding === undefined) return savedFieldsOf(status);
+  const { unrestored, restoreTime, restoreRequest, transient, mapVersion, mapClusterId } = sharding;
+  return {
+    ...savedFieldsOf(status),
+    ...(unrestored && { restore }),
+    sharding: {
+      ...{ ready: "", mapVersion: 1, shards: [], unrestored, restoreTime, restoreRequest },
+      ...(transient && { transient, mapVersion, mapClusterId }),
+    },
+  };
 }
 
 /**
@@ -58,7 +71,7 @@ export function readSavedStatus(annotations: Annotations = {}): SavedStatus | nu
   const text = annotations[SAVED_STATUS_ANNOTATION];
   if (text === undefined) return null;
   try {
-    const saved = savedPartOf(JSON.parse(text));
+    const saved = savedFieldsOf(JSON.parse(text));
     return isSavedStatus(saved) ? saved : null;
   } catch {
     return null;

@@ -78,9 +78,15 @@ const shard = Type.Object({
   available: Type.Boolean({
     description: "Whether it's up. To serve keys, it also needs shard 0.",
   }),
+  rolledBackId: Type.Optional(string("Its cluster ID, if shard 0 reports it as rolled back.")),
   ranges: Type.Optional(count("Key ranges that it owns.")),
   size: Type.Optional(string("Estimated size of its keys and values, such as `910Mi`.")),
   leaderNode: Type.Optional(string("Kubernetes node of its leader.")),
+});
+
+const transient = Type.Object({
+  number: count("Number of the shard."),
+  clusterId: Type.Optional(string("Its cluster ID, once it has one.")),
 });
 
 const move = Type.Object(
@@ -104,6 +110,16 @@ export const shardingStatusSchema = Type.Object(
     unrestored: Type.Optional(
       list(count("Number of a shard."), {
         description: "Shards that are still to be restored, if the backup has them.",
+        max: SHARDS_MAX,
+      }),
+    ),
+    restoreTime: Type.Optional(string("Identifies the unfinished restore of all shards.")),
+    restoreRequest: Type.Optional(string("Hash of the settings of that restore.")),
+    transient: Type.Optional(
+      list(transient, {
+        description:
+          "Shards that are starting or leaving. A recreated parent deletes their objects if the " +
+          "store doesn't have them.",
         max: SHARDS_MAX,
       }),
     ),

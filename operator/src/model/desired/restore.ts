@@ -25,7 +25,7 @@ import {
   SUBJECT_ANNOTATION,
   shardName,
 } from "../names.ts";
-import { shardNumberOf, storeLabels, storeOf } from "../store.ts";
+import { restoreIdOf, shardNumberOf, storeLabels, storeOf } from "../store.ts";
 import { archiveUrl, locationMounts, locationVolumes } from "./archive/location.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
@@ -80,7 +80,7 @@ function sourceOf({ persistentVolumeClaim, http }: RestoreSpec): Source {
 export function buildRestoreClaim({ cluster }: DesiredInputs): KubeObject {
   return buildFirstClaim(cluster, {
     generation: cluster.status?.volumeGeneration ?? 1,
-    annotations: { [RESTORE_ANNOTATION]: storeOf(cluster).uid },
+    annotations: { [RESTORE_ANNOTATION]: restoreIdOf(cluster) },
     owner: controllerRef(cluster),
   });
 }

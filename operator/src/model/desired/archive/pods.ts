@@ -30,6 +30,7 @@ import { claimSpec } from "../stateful-set.ts";
 import {
   type ArchiveRestore,
   archiveIdentity,
+  archiveRestoreOf,
   archiveUrl,
   locationMounts,
   locationVolumes,
@@ -100,6 +101,14 @@ export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string 
   const shards = follow ? spec.sharding?.shards : undefined;
   const archive = archiveIdentity(restore);
   return stableHash({ archive, timeline, toTime, toRevision, asOf, ifEmpty, follow, shards });
+}
+
+/** Like `requestOf`, for a restore from an archive or a file. Undefined if there is none. */
+export function restoreRequestOf(cluster: KVCluster): string | undefined {
+  const archive = archiveRestoreOf(cluster);
+  if (archive !== null) return requestOf(cluster, archive);
+  const { restore } = cluster.spec.bootstrap;
+  return restore && stableHash([restore.persistentVolumeClaim ?? null, restore.http?.url ?? null]);
 }
 
 /** Returns the time or revision to restore. An age counts back from the cluster's creation. */

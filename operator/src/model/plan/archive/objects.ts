@@ -60,7 +60,9 @@ export function syncPod(
     { type: "deletePod", pod: live.name, uid: live.uid, force, why },
   ];
   if (live.isLeaving) {
-    const isStuck = now - (live.deletingUntil ?? now) > STUCK_AFTER_MS;
+    // After a deletion with --cascade=orphan, nothing else deletes the pod.
+    if (live.deletingUntil == null) return remove("it belongs to an earlier KVCluster");
+    const isStuck = now - live.deletingUntil > STUCK_AFTER_MS;
     return isStuck ? remove("its Kubernetes node doesn't respond", true) : [];
   }
   if (wanted === null) return remove("it is no longer needed");

@@ -37,7 +37,7 @@ import { type MemberFact, membersOf } from "./members.ts";
 import { whyPaused } from "./paused.ts";
 import { inheritedStatus } from "./recreation.ts";
 import { extraMembers, storageMoveOf } from "./storage-move.ts";
-import { reportsRollback, storeViewsOf } from "./store-views.ts";
+import { hasForgottenStore, reportsRollback, storeViewsOf } from "./store-views.ts";
 
 export interface Quorum {
   readonly voters: number;
@@ -67,6 +67,8 @@ export interface Facts {
   readonly leaderView: ClusterStatus | null;
   /** Whether the leader reports that this shard has lost committed writes. */
   readonly isRolledBack: boolean;
+  /** Whether this shard was rolled back to before it joined, so that it has nothing to recover. */
+  readonly hasForgottenStore: boolean;
   /** The members by ordinal, as the leader reports them or else as the status records them. */
   readonly members: readonly MemberFact[];
   readonly quorum: Quorum;
@@ -131,6 +133,7 @@ export function factsOf(observed: Observed): Facts {
     conflictingIds: store.conflict,
     leaderView: store.leaderView,
     isRolledBack,
+    hasForgottenStore: hasForgottenStore(observed, store),
     members,
     quorum: countQuorum(members),
     instances,

@@ -5,7 +5,7 @@
 import type { SavedStatus } from "../../api/saved-status.ts";
 import type { KVClusterStatus } from "../../api/types.ts";
 import type { Observed } from "../../observed.ts";
-import { isBeingDeleted, storeViewsOf } from "./store-views.ts";
+import { isBeingDeleted, resumesRestore, storeViewsOf } from "./store-views.ts";
 
 /**
  * The status that an earlier KVCluster of this name saved on its retained claims. Null if there is
@@ -26,8 +26,9 @@ export function inheritedStatus({ cluster, claims }: Observed): SavedStatus | nu
 export function withInheritedStatus(observed: Observed): Observed {
   const { cluster } = observed;
   if (cluster.status?.clusterId !== undefined) return observed;
-  const { clusterId: savedId, ...saved } = inheritedStatus(observed) ?? {};
-  const status = { ...saved, ...cluster.status };
+  const { clusterId: savedId, restore, ...saved } = inheritedStatus(observed) ?? {};
+  const plan = restore !== undefined && resumesRestore(observed) ? { restore } : {};
+  const status = { ...saved, ...plan, ...cluster.status };
   const withStatus = (one: KVClusterStatus): Observed => ({
     ...observed,
     cluster: { ...cluster, status: one },

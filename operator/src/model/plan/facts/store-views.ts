@@ -1,6 +1,7 @@
 /** Decides which responses to trust for the cluster ID, the leader and the members. */
 import type { ClusterStatus } from "@kvcluster/protocol";
 import { archiveRestoreOf, needsNewVolumes } from "../../desired/archive/location.ts";
+import { restoreRequestOf } from "../../desired/archive/pods.ts";
 import type { NodeView, Observed, ObservedClaim } from "../../observed.ts";
 
 /** The cluster status that each participating node reported. */
@@ -29,11 +30,20 @@ export function isBeingDeleted({ isDeleting, hasDeletedOwner }: ObservedClaim): 
   return isDeleting || hasDeletedOwner === true;
 }
 
+/** Whether a deleted parent restored only some shards, and this one asks for the same restore. */
+export function resumesRestore({ cluster, claims }: Observed): boolean {
+  const saved = claims.find((one) => !isBeingDeleted(one) && one.savedStatus)?.savedStatus;
+  const request = saved?.sharding?.restoreRequest;
+  return request !== undefined && request === restoreRequestOf(cluster);
+}
+
 /** Whether a KVCluster without a cluster ID may adopt the store on its existing volumes. */
-export function mayUseVolumes({ cluster, claims, statefulSet }: Observed): boolean {
+export function mayUseVolumes(observed: Observed): boolean {
+  const { cluster, claims, statefulSet } = observed;
   if (!needsNewVolumes(cluster)) return true;
   const { follow, promote } = archiveRestoreOf(cluster) ?? {};
   if (follow && promote === undefined) return false;
+  if (resumesRestore(observed)) return true;
   // Use the existing volumes if this KVCluster's own restore wrote them.
   const own = claims.find((one) => one.isForRestore && !isBeingDeleted(one));
   return own !== undefined && (statefulSet !== null || own.savedStatus !== undefined);
@@ -82,5 +92,23 @@ export function reportsRollback({ nodes }: Observed, { leaderView }: StoreViews)
   const { shards = [] } = responses.find(({ status }) => status === leaderView)?.shards ?? {};
   return shards.some(
     ({ clusterId, rolledBack }) => rolledBack && clusterId === leaderView.clusterId,
+  );
+}
+
+/**
+ * Whether this shard was rolled back to before it joined. Its nodes then know of no store, so only
+ * the parent can tell them from those of a new or a recovered shard.
+ */
+export function hasForgottenStore(observed: Observed, store: StoreViews): boolean {
+  const { leaderView } = store;
+  const { parent, nodes } = observed;
+  const { shards = [] } = parent?.status?.sharding ?? {};
+  return (
+    leaderView !== null &&
+    shards.some(({ rolledBackId }) => rolledBackId === leaderView.clusterId) &&
+    nodes.some(
+      (node) => node.type === "responded" && node.status === leaderView && node.isDetached,
+    ) &&
+    !reportsRollback(observed, store)
   );
 }

@@ -12,7 +12,7 @@ import type { Observed } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
 import { create, planArchiveObjects, syncPod } from "../archive/objects.ts";
 import { archiveStateOf } from "../archive/restore.ts";
-import { isBeingDeleted } from "../facts/store-views.ts";
+import { isBeingDeleted, resumesRestore } from "../facts/store-views.ts";
 import { startErrors } from "../secrets/secrets.ts";
 import type { RestoreState } from "./restore-state.ts";
 
@@ -25,7 +25,7 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
   if (clusterId !== null) return null;
   const archive = archiveRestoreOf(cluster);
   if (archive !== null) return archiveStateOf(observed, archive);
-  if (statefulSet !== null) return null;
+  if (statefulSet !== null || resumesRestore(observed)) return null;
   if (cluster.spec.bootstrap.restore === undefined) {
     // A standby's pod never exits by itself and holds the first node's volume, so delete it.
     const why = "the spec no longer asks for a restore: deleting its pod";
@@ -51,7 +51,7 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
 function podStateOf({ cluster, restorePod }: Observed): RestoreState {
   const pod = `pod ${restorePodName(cluster.metadata.name)}`;
   if (restorePod?.isLeaving === true)
-    return { type: "waiting", why: `waiting for ${pod} to be deleted` };
+    return { type: "running", why: `waiting for ${pod} to be deleted` };
   const outcome = restorePod?.outcome ?? { type: "running", problem: null };
   if (outcome.type === "failed") {
     const remedy = "fix the cause, then delete the pod to retry";

@@ -86,6 +86,8 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
   const { cluster } = facts;
   const { name, uid, creationTimestamp } = cluster.metadata;
   const { number, cluster: live } = shard;
+  const kept = live?.status?.clusterId === undefined ? undefined : live.spec.shardOf?.restoreTime;
+  const restoreTime = kept ?? sharding.restore.restoreTime ?? creationTimestamp;
   const restartedAt = restartedAtOf(facts);
   const restore = restoreSpecOf(cluster);
   // Keep the shard's `bootstrap.restore` until shard 0 is restored, as the plan may still change.
@@ -100,7 +102,7 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
     uid,
     number,
     joined: isJoined(shard) || (sharding.map === null && live?.spec.shardOf?.joined === true),
-    ...(bootstrap.restore === undefined ? {} : { restoreTime: creationTimestamp }),
+    ...(bootstrap.restore === undefined ? {} : { restoreTime }),
     ...(restartedAt === undefined ? {} : { restartedAt }),
   };
   return shardSpec(cluster, { shardOf, bootstrap, image });

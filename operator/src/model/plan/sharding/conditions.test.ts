@@ -13,6 +13,8 @@ test("until the shard map is known, no condition advises deleting volume claims,
     map: null,
     shards: [shard],
     unrestored: [],
+    restore: {},
+    transient: [],
   };
   const reports = JSON.stringify([findShardProgress(sharding, 3), findShardProblems(sharding)]);
   assert.match(reports, /confirm the shard map/);
@@ -22,7 +24,15 @@ test("until the shard map is known, no condition advises deleting volume claims,
 test("the Available condition says that no shard serves writes only while shard 0 lacks a leader", () => {
   const objects = { cluster: null, children: [], pods: [], claims: [], conflict: null };
   const shards = [{ ...objects, number: 1, name: "demo-s1", state: "Active" } as const];
-  const sharding: ShardingFacts = { wanted: 2, reported: null, map: null, shards, unrestored: [] };
+  const sharding: ShardingFacts = {
+    wanted: 2,
+    reported: null,
+    map: null,
+    shards,
+    unrestored: [],
+    restore: {},
+    transient: [],
+  };
   const messageFor = (reason: "QuorumLost" | "NoEndpoints"): string =>
     findStoreAvailable(sharding, { status: "False", reason, message: "down" }).message;
   assert.match(messageFor("QuorumLost"), /^shard 0: down; without shard 0, no shard serves writes/);

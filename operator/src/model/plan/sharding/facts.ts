@@ -3,15 +3,16 @@
  * map confirmed in this reconcile. Without one, each shard keeps its state from the status.
  */
 import type { ShardsResponse } from "@kvcluster/protocol";
-import type { KVCluster, ShardStatus } from "../../api/types.ts";
+import type { KVCluster, ShardingStatus, ShardStatus } from "../../api/types.ts";
 import { restoreSpecOf } from "../../desired/archive/location.ts";
+import { restoreRequestOf } from "../../desired/archive/pods.ts";
 import { isEdited } from "../../desired/shard.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import { SHARDS_MAX, shardName } from "../../names.ts";
 import type { Observed, ObservedShard } from "../../observed.ts";
 import { hasSharding } from "../../store.ts";
 import { inheritedStatus } from "../facts/recreation.ts";
-import type { StoreViews } from "../facts/store-views.ts";
+import { isBeingDeleted, resumesRestore, type StoreViews } from "../facts/store-views.ts";
 import { conditionOf } from "../status/condition.ts";
 
 export interface ShardFact extends ObservedShard {
@@ -32,6 +33,10 @@ export interface ShardingFacts {
   readonly shards: readonly ShardFact[];
   /** The shards that haven't restored the backup yet. No shard may restore it twice. */
   readonly unrestored: readonly number[];
+  /** Identifies the unfinished restore, which an earlier parent may have begun. */
+  readonly restore: Pick<ShardingStatus, "restoreTime" | "restoreRequest">;
+  /** The shards with objects of this store that the next shard map may lack. */
+  readonly transient: NonNullable<ShardingStatus["transient"]>;
 }
 
 const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
@@ -53,8 +58,9 @@ export function isSettled(shard: KVCluster | null): boolean {
 }
 
 /** Returns the facts about the shards, or null unless the cluster is a sharded store's parent. */
-export function shardingOf(observed: Observed, { leaderView }: StoreViews): ShardingFacts | null {
+export function shardingOf(observed: Observed, store: StoreViews): ShardingFacts | null {
   const { cluster, nodes } = observed;
+  const { leaderView } = store;
   if (!hasSharding(cluster)) return null;
   const responses = nodes.filter((node) => node.type === "responded");
   const leader = responses.find(({ status }) => status !== null && status === leaderView);
@@ -62,25 +68,55 @@ export function shardingOf(observed: Observed, { leaderView }: StoreViews): Shar
   const isOwn = reported?.shards[0]?.clusterId === leaderView?.clusterId;
   const map =
     reported?.confirmed && isOwn && !hasForgottenShards(cluster, reported) ? reported : null;
-  const maps = { map, salvaged: isOwn ? null : reported };
+  const recorded = recordedOf(observed, store);
+  const maps = { map, salvaged: isOwn ? null : reported, recorded };
   const shards = NUMBERS.flatMap((number) => factOf(observed, maps, number) ?? []);
   const isRestored = (number: number): boolean =>
-    shards.some((one) => one.number === number && one.cluster?.status?.clusterId !== undefined);
-  const unrestored = unrestoredBefore(observed).filter(
+    shards.some((one) => one.number === number && clusterIdOf(one) !== undefined);
+  const unrestored = unrestoredBefore(observed, recorded).filter(
     (number) => number < (map?.shards.length ?? SHARDS_MAX) && !isRestored(number),
   );
-  return { wanted: wantedShards(cluster), reported, map, shards, unrestored };
+  const restore = unrestored.length === 0 ? {} : restoreOf(observed, recorded);
+  const transient = map === null ? (recorded?.transient ?? []) : shards.flatMap(toTransient);
+  return { wanted: wantedShards(cluster), reported, map, shards, unrestored, restore, transient };
+}
+
+/** Returns `status.sharding`, or what a deleted parent of the same store has saved of it. */
+function recordedOf(observed: Observed, { clusterId }: StoreViews): ShardingStatus | undefined {
+  const saved = inheritedStatus(observed);
+  if (saved === null) return observed.cluster.status?.sharding;
+  return (clusterId ?? saved.clusterId) === saved.clusterId ? saved.sharding : undefined;
+}
+
+/** Returns a shard's cluster ID, which its claims still have after its KVCluster was deleted. */
+function clusterIdOf({ cluster, claims }: ObservedShard): string | undefined {
+  const saved = claims.find((one) => one.savedStatus && !isBeingDeleted(one))?.savedStatus;
+  return cluster?.status?.clusterId ?? saved?.clusterId;
+}
+
+function toTransient(shard: ShardFact): ShardingFacts["transient"] {
+  const { number, state, conflict } = shard;
+  if (conflict !== null || state === "Active" || state === "Filling") return [];
+  // Until a new shard has its KVCluster, the claims with its names are somebody else's.
+  if (state === "Starting" && shard.cluster === null) return [];
+  const clusterId = clusterIdOf(shard);
+  return [{ number, ...(clusterId === undefined ? {} : { clusterId }) }];
 }
 
 /**
  * Whether the shard map lacks shards that hold data, because shard 0 was recovered from a member
  * that never knew of them. Such a map's version keeps growing, so it may not look outdated.
  */
-function hasForgottenShards({ status }: KVCluster, { version, shards }: ShardsResponse): boolean {
-  const { mapVersion = 0, mapClusterId, shards: known = [] } = status?.sharding ?? {};
+function hasForgottenShards({ status }: KVCluster, map: ShardsResponse): boolean {
   const mayHaveKeys = (shard: ShardStatus): boolean =>
     isJoined(shard) && (shard.state !== "Draining" || shard.ranges !== 0);
-  if (!known.slice(1).some(mayHaveKeys)) return false;
+  return (
+    status?.sharding?.shards.slice(1).some(mayHaveKeys) === true && isOlder(map, status.sharding)
+  );
+}
+
+function isOlder({ version, shards }: ShardsResponse, recorded: ShardingStatus): boolean {
+  const { mapVersion, mapClusterId } = recorded;
   const isAlone = shards.length === 1 && shards[0]?.clusterId !== mapClusterId;
   return version < mapVersion + (isAlone ? REJOIN_VERSIONS_MIN : 0);
 }
@@ -89,22 +125,51 @@ function wantedShards({ spec }: KVCluster): number {
   return spec.sharding?.shards ?? 1;
 }
 
-function unrestoredBefore(observed: Observed): readonly number[] {
+function unrestoredBefore(observed: Observed, recorded?: ShardingStatus): readonly number[] {
   const { status } = observed.cluster;
   const restore = restoreSpecOf(observed.cluster);
-  if (restore === undefined || inheritedStatus(observed) !== null) return [];
+  if (restore === undefined) return [];
+  if (inheritedStatus(observed) !== null)
+    return resumesRestore(observed) ? (recorded?.unrestored ?? []) : [];
   if (status?.clusterId !== undefined) return status.sharding?.unrestored ?? [];
   const count = restore.archive === undefined ? SHARDS_MAX : (status?.restore?.shards ?? 0);
   return NUMBERS.filter((number) => number < count);
 }
 
+function restoreOf(observed: Observed, recorded?: ShardingStatus): ShardingFacts["restore"] {
+  const { cluster } = observed;
+  // The spec may still change until shard 0 is restored.
+  const isDecided = cluster.status?.clusterId !== undefined || resumesRestore(observed);
+  const {
+    restoreTime = cluster.metadata.creationTimestamp,
+    restoreRequest = restoreRequestOf(cluster),
+  } = (isDecided && recorded) || {};
+  return { restoreTime, ...(restoreRequest === undefined ? {} : { restoreRequest }) };
+}
+
 interface Maps {
+  readonly recorded: ShardingStatus | undefined;
   readonly map: ShardsResponse | null;
   /** The shard map that shard 0 reports after a disaster recovery. It may be out of date. */
   readonly salvaged: ShardsResponse | null;
 }
 
-function factOf(observed: Observed, { map, salvaged }: Maps, number: number): ShardFact | null {
+/** Whether these are the objects of a starting or leaving shard that a current map lacks. */
+function isLeftOver(parent: KVCluster, shard: ObservedShard, { map, recorded }: Maps): boolean {
+  const known = recorded?.transient?.find(({ number }) => number === shard.number);
+  if (map === null || recorded === undefined || known === undefined) return false;
+  if (isOlder(map, recorded)) return false;
+  if (shard.cluster !== null) return shard.cluster.spec.shardOf?.name === parent.metadata.name;
+  return (
+    shard.claims.length > 0 &&
+    shard.claims.every(
+      ({ savedStatus }) => !savedStatus || savedStatus.clusterId === known.clusterId,
+    )
+  );
+}
+
+function factOf(observed: Observed, maps: Maps, number: number): ShardFact | null {
+  const { map, salvaged } = maps;
   const { cluster: parent } = observed;
   const { uid } = parent.metadata;
   const name = shardName(parent.metadata.name, number);
@@ -124,7 +189,10 @@ function factOf(observed: Observed, { map, salvaged }: Maps, number: number): Sh
   const isInherited = !isOurs && found.claims.length > 0 && before?.state !== "Removing";
   const joined =
     joinedState(map, number, before) ?? (isInherited ? joinedState(salvaged, number) : null);
-  const hasLeft = before !== undefined && before.state !== "Starting";
+  // A deleted parent's starting shard is deleted, too. It has no keys, and can start over.
+  const hasLeft =
+    (before !== undefined && before.state !== "Starting") ||
+    (!isOurs && isLeftOver(parent, found, maps));
   const conflict = findConflict(parent, found, isOurs || hasLeft || joined !== null);
   const fact = { ...found, ...(conflict === null ? {} : NOTHING), name, conflict };
   if (joined !== null) return { ...fact, state: joined };

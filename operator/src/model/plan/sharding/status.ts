@@ -17,9 +17,10 @@ export function isAvailable({ reported }: ShardingFacts, shard: ShardFact): bool
 /** Returns `status.sharding`, or null once `spec.sharding` is removed and no shard is left. */
 export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): ShardingStatus | null {
   const { metadata, spec, status } = facts.cluster;
-  const { map, reported, wanted, unrestored } = sharding;
+  const { map, reported, wanted, unrestored, restore, transient } = sharding;
   const before = status?.sharding;
-  const mayHaveShards = map === null && ((before?.mapVersion ?? 0) > 0 || unrestored.length > 0);
+  const mayHaveShards =
+    map === null && ((before?.mapVersion ?? 0) > 0 || unrestored.length + transient.length > 0);
   if (spec.sharding === undefined && sharding.shards.length === 0 && !mayHaveShards) return null;
   const mapClusterId = map?.shards[0]?.clusterId ?? before?.mapClusterId;
   const leader = leaderOf(facts);
@@ -36,7 +37,9 @@ export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): Shardin
     const available = isAvailable(sharding, shard);
     const { ranges } = before?.shards.find((one) => one.number === number) ?? {};
     const kept = map === null && ranges !== undefined ? { ranges } : {};
-    return { number, name, state, available, ...kept, ...detailsOf(map, number, node) };
+    const entry = reported?.shards[number];
+    const loss = entry?.rolledBack === true ? { rolledBackId: entry.clusterId } : {};
+    return { number, name, state, available, ...loss, ...kept, ...detailsOf(map, number, node) };
   });
   const shards = [first, ...others];
   return {
@@ -46,6 +49,8 @@ export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): Shardin
     shards,
     ...(map?.move && { move: moveOf(map.move) }),
     ...(unrestored.length === 0 ? {} : { unrestored }),
+    ...restore,
+    ...(transient.length === 0 ? {} : { transient }),
   };
 }
 

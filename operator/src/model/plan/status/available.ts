@@ -49,6 +49,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
     return unavailable("DataLost", [what, ...lostShardAdvice(facts.cluster), remedy].join(". "));
   }
   if (facts.isRolledBack) return unavailable("RecoveryRequired", describeRollback(facts));
+  if (facts.hasForgottenStore) return unavailable("RecoveryRequired", describeUnjoined(facts));
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
     const message = `${leader.name} is the leader; ${describeQuorum(quorum)}`;
@@ -63,6 +64,20 @@ function describeRollback({ cluster: { metadata } }: Facts): string {
     "the shard has lost committed writes, as after a restore of older volumes. Put its latest " +
     `volumes back, or run: kubectl kv recover ${metadata.name} -n ${metadata.namespace}`
   );
+}
+
+function describeUnjoined({ cluster, instances }: Facts): string {
+  // The pods go all at once, or the remaining ones would copy their data to the new volumes.
+  const objects = [
+    ...instances.flatMap(({ claim }) => (claim === null ? [] : `pvc/${claim.name}`)),
+    ...instances.flatMap(({ pod }) => (pod === null ? [] : `pod/${pod.name}`)),
+  ];
+  const deletion = `kubectl -n ${cluster.metadata.namespace} delete ${objects.join(" ")}`;
+  return [
+    "the shard was rolled back to before it joined the store, so its volumes have none of its keys",
+    `Put its latest volumes back, or run \`${deletion}\` and wait for DataLost`,
+    ...lostShardAdvice(cluster),
+  ].join(". ");
 }
 
 /** Why clients fail although there is a quorum. Returns null if they are served. */

@@ -47,3 +47,22 @@ export interface Problem {
    */
   readonly stallsAfterMs?: number;
 }
+
+/** The conditions that make people and tools intervene, each with its value in a healthy store. */
+const HEALTHY = [
+  ["Available", "True"],
+  ["Degraded", "False"],
+  ["Stalled", "False"],
+] as const;
+
+/** Whether a planned status reports trouble that the live one doesn't. */
+export function hasNewAlarm(live: KVClusterStatus | undefined, planned: KVClusterStatus): boolean {
+  return HEALTHY.some(([type, healthy]) => {
+    const [was, is] = [conditionOf(live, type), conditionOf(planned, type)];
+    if (is === null || is.status === healthy) return false;
+    // The stored message may end with a failed action, which isn't planned.
+    return (
+      was?.status !== is.status || was.reason !== is.reason || !was.message.startsWith(is.message)
+    );
+  });
+}

@@ -10,7 +10,12 @@ import { stallsAfterMs } from "../limits.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import type { Problem } from "./condition.ts";
 import { conditionOf, type Finding, toCondition } from "./condition.ts";
-import type { DegradedReason, EventReason, ProgressingReason } from "./reasons.ts";
+import {
+  conditionReasons,
+  type DegradedReason,
+  type EventReason,
+  type ProgressingReason,
+} from "./reasons.ts";
 
 type StalledReason = DegradedReason | ProgressingReason;
 
@@ -19,7 +24,7 @@ export interface Obstacle {
   readonly reason: StalledReason;
   readonly message: string;
   readonly stallsAfterMs: number;
-  /** Identifies the operator's planned actions. If they change, the cluster isn't stalled. */
+  /** Identifies the operator's planned actions, whichever pod or node ID they apply to now. */
   readonly attempt?: string;
 }
 
@@ -34,6 +39,12 @@ interface StallHistory extends History {
   /** The KVCluster's `metadata.generation`, which rises with each change of the spec. */
   readonly generation: number;
 }
+
+/** Maximum number of different actions that the status remembers, the latest first. */
+const ATTEMPTS_MAX = 16;
+/** Matches the symptom of an action, and captures the generation and the action's hash. */
+const ATTEMPT = /^(?:Stalled|Tried)\/(\d+)\/([0-9a-f]+)(?:\/|$)/;
+const NO_EFFECT = `this has had no effect for ${stallsAfterMs.repeated / 60_000} minutes`;
 
 /** Computes the condition Stalled. @param obstacles most severe first */
 export function findStalled(obstacles: readonly Obstacle[], history: StallHistory): Stall {
@@ -56,14 +67,42 @@ export function findStalled(obstacles: readonly Obstacle[], history: StallHistor
 }
 
 /**
+ * Like `findStalled`, for a cluster that still has work to do. It remembers the operator's actions,
+ * which may take turns or have waits between them. Only a new action counts as progress, and
+ * restarts the time of the others.
+ */
+export function findStalledWork(obstacles: readonly Obstacle[], history: StallHistory): Stall {
+  const { live, generation } = history;
+  const stall = findStalled(obstacles, history);
+  const earlier = (live.symptoms ?? []).flatMap(({ name }) => {
+    const [, of, attempt] = ATTEMPT.exec(name) ?? [];
+    return Number(of) === generation ? { name, attempt } : [];
+  });
+  const current = obstacles.find(({ attempt }) => attempt !== undefined)?.attempt;
+  const isNew = current !== undefined && earlier.every(({ attempt }) => attempt !== current);
+  const others = earlier
+    .filter(({ attempt }) => attempt !== current)
+    .map(({ name, attempt }) => (isNew ? `Tried/${generation}/${attempt}` : name));
+  const symptoms = [...stall.symptoms, ...others.slice(0, ATTEMPTS_MAX - 1)];
+  const before = conditionOf(live, "Stalled");
+  const isCircling = earlier.length > 0 && !isNew && before?.message.endsWith(NO_EFFECT) === true;
+  const reason = conditionReasons.Progressing.find((one) => one === before?.reason);
+  if (!isCircling || reason === undefined || stall.finding.status === "True")
+    return { ...stall, symptoms };
+  return { finding: { status: "True", reason, message: before.message }, symptoms };
+}
+
+/**
  * Returns the problems that keep a cluster from becoming Ready.
  * @param problems the problems that the condition Degraded reports
+ * @param restartedAt the last request for a rolling restart, which asks for the same actions again
  */
 export function findObstacles(
   problems: readonly Problem[],
   outcome: StepsOutcome,
+  restartedAt = "",
 ): readonly Obstacle[] {
-  if (outcome.act !== null) return [toRepetition(outcome.act)];
+  if (outcome.act !== null) return [toRepetition(outcome.act, restartedAt)];
   const lasting = problems.flatMap(({ reason, message, stallsAfterMs: ms }) =>
     ms === undefined ? [] : [{ reason, message, stallsAfterMs: ms }],
   );
@@ -79,13 +118,16 @@ export function findObstacles(
  * Describes an action that keeps being repeated, for the Stalled condition. If it keeps failing or
  * has no effect, it isn't progress and keeps every later planner step from running.
  */
-function toRepetition({ reason, message, actions }: NonNullable<StepsOutcome["act"]>): Obstacle {
-  const ms = stallsAfterMs.repeated;
+function toRepetition(
+  { reason, message, actions }: NonNullable<StepsOutcome["act"]>,
+  restartedAt: string,
+): Obstacle {
+  const varying = { why: undefined, uid: undefined, nodeId: undefined };
   return {
     reason,
-    message: `${message}; this has had no effect for ${ms / 60_000} minutes`,
-    stallsAfterMs: ms,
-    attempt: stableHash(actions.map((action) => ({ ...action, why: undefined }))),
+    message: `${message}; ${NO_EFFECT}`,
+    stallsAfterMs: stallsAfterMs.repeated,
+    attempt: stableHash([restartedAt, actions.map((action) => ({ ...action, ...varying }))]),
   };
 }
 

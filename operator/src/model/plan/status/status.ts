@@ -19,7 +19,7 @@ import { type Finding, toCondition } from "./condition.ts";
 import { type DegradedSources, findDegraded, findProblems } from "./degraded.ts";
 import { findProgressing } from "./progressing.ts";
 import type { AvailableReason, ProgressingReason } from "./reasons.ts";
-import { findObstacles, findStalled } from "./stalled.ts";
+import { findObstacles, findStalled, findStalledWork } from "./stalled.ts";
 
 export interface StatusSources {
   readonly outcome: StepsOutcome;
@@ -106,8 +106,10 @@ function conditionsOf(
   const isDone = own.status === "False" && ["AsSpecified", "Hibernated"].includes(own.reason);
   const progressing = (isDone && shardProgress) || own;
   const ready = findReady(available, progressing);
-  const obstacles = ready.status === "True" ? [] : findObstacles(problems, outcome);
-  const stalled = findStalled(obstacles, history);
+  const obstacles =
+    ready.status === "True" ? [] : findObstacles(problems, outcome, restartedAtOf(facts));
+  const hasWork = ready.status !== "True" && !isDone;
+  const stalled = (hasWork ? findStalledWork : findStalled)(obstacles, history);
   const isStalled = stalled.finding.status === "True";
   return {
     conditions: [
