@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 102fe668cc10a6d0d249e001526ccf21
+# chart c41aaa0e6424cb994493133287f861b9
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -6,6 +6,7 @@
  */
 import { createHash } from "node:crypto";
 import { at, listOf, textOf } from "../../src/kube/client/decode-json.ts";
+import { resources } from "../../src/kube/client/resources.ts";
 import { saveStatus } from "../../src/model/api/saved-status.ts";
 import { canonicalJson } from "../../src/model/desired/stable-hash.ts";
 import type {
@@ -23,9 +24,11 @@ import {
   RESTORE_ANNOTATION,
   SHARD_LABEL,
 } from "../../src/model/names.ts";
+import { hasHibernateAnnotation } from "../../src/model/plan/facts/effective-spec.ts";
 import { formatTime } from "../../src/model/time.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { makeCluster } from "../model/plan.ts";
+import { admitApply, admitOwnerChange } from "./admission.ts";
 import { SimCertificates } from "./certificates.ts";
 import { SimKubeError } from "./error.ts";
 import { SimKubernetes, type SimPod } from "./kubernetes.ts";
@@ -201,6 +204,12 @@ export class World {
     const { metadata } = this.cluster;
     const generation = metadata.generation + 1;
     this.#save({ ...this.cluster, metadata: { ...metadata, ...given, generation }, spec });
+  }
+
+  /** Replaces the KVCluster's annotations, which doesn't change its generation. */
+  annotate(annotations: Readonly<Record<string, string>> | undefined): void {
+    const { annotations: _, ...metadata } = this.cluster.metadata;
+    this.#save({ ...this.cluster, metadata: { ...metadata, ...(annotations && { annotations }) } });
   }
 
   /**
@@ -384,6 +393,7 @@ export class World {
         this.#orphanStatefulSet(action.uid);
         break;
       case "setOwned":
+        admitOwnerChange(action.kind === "Secret" ? resources.secret : resources.claim);
         this.#setOwned(action);
         break;
       case "deletePod":
@@ -435,6 +445,7 @@ export class World {
     const rejection = this.forbid(intent);
     if (rejection !== null) throw new SimKubeError("forbidden", rejection);
     const object = storedQuantity(this.webhook(intent));
+    admitApply(object, this.children.get(keyOf(object)));
     if (this.recovery.apply(object)) return;
     if (object.kind === "Pod") this.restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {
@@ -499,7 +510,8 @@ export class World {
     }
     const ordinals = members.map(({ name }) => Number(name.slice(this.name.length + 1)));
     const needed = Math.max(-1, ...ordinals) + 1;
-    if (replicas < Math.min(needed, current ?? needed) && this.cluster.spec.replicas !== 0) {
+    const isHibernated = this.cluster.spec.replicas === 0 || hasHibernateAnnotation(this.cluster);
+    if (replicas < Math.min(needed, current ?? needed) && !isHibernated) {
       throw new Violation(`the StatefulSet gets ${replicas} replicas, ${needed} hold members`);
     }
   }

@@ -8,6 +8,7 @@ import assert from "node:assert/strict";
 import { after, type TestContext, test } from "node:test";
 import { isLong } from "../../budget.test-kit.ts";
 import { Load } from "../harness/load.test-kit.ts";
+import { evenOverZones, onePerZone } from "../harness/placement.test-kit.ts";
 import type { Shell } from "../harness/pods.test-kit.ts";
 import { Prometheus } from "../harness/prometheus.test-kit.ts";
 import { Reader } from "../harness/readme.test-kit.ts";
@@ -25,6 +26,7 @@ import {
   SAMPLE_NAME,
   uninstall,
 } from "./steps/install.test-kit.ts";
+import { createInOneZone, PLATFORM_CHECKS } from "./steps/platform.test-kit.ts";
 import { checkAlerts, checkScraped } from "./steps/scrape.test-kit.ts";
 
 const STEP_MS = 10 * 60_000;
@@ -40,7 +42,9 @@ const stage = setStage("journey", {
   prepare: async (it) => {
     store = it.store(SAMPLE_NAME);
     const monitoring = { serviceMonitor: { interval: "5s" } };
-    reader = await Reader.open(it.namespace, { ...TEST_SPEC, monitoring });
+    // Five members must share zones. The roll after that gives each member a zone of its own.
+    const podTemplate = evenOverZones(store.name);
+    reader = await Reader.open(it.namespace, { ...TEST_SPEC, monitoring, podTemplate });
     await store.createAccount("load");
   },
 });
@@ -84,7 +88,6 @@ if (isLong) {
   );
 
   step("scrape: Prometheus finds every pod and evaluates the alerts", async (t) => {
-    // On a new cluster, this installs Prometheus's CRDs, which the running operator must notice.
     const prometheus = await Prometheus.install(stage().kube);
     const { seconds } = await timed(() => checkScraped(prometheus, store));
     const alerts = await checkAlerts(prometheus, store);
@@ -92,6 +95,15 @@ if (isLong) {
     await prometheus.remove();
   });
 }
+
+step("platform: a second store meets the cluster's rules", async (t) => {
+  const single = stage().store("single");
+  await createInOneZone(single);
+  for (const [name, check] of Object.entries(PLATFORM_CHECKS)) {
+    await t.test(name, () => check(single));
+  }
+  await single.delete();
+});
 
 step("start the workload", async () => {
   load = await Load.start(store, { image: stage().images.client, isPlanned: true });
@@ -115,7 +127,7 @@ step("scale: 3 → 5 → 3 members, without an election", async (t) => {
 });
 
 step("roll: every pod is replaced, with at most one election", async (t) => {
-  const { elections } = await observe(t, () => store.roll());
+  const { elections } = await observe(t, () => store.roll(onePerZone(store.name)));
   assert.ok(elections <= 1, `${elections} elections`);
 });
 
