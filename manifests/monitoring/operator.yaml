@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 1c14bf9ccddc3e9504e5255f30848dce
+# chart 0ba7eaee87d331e486a8c277c2e7a8c1
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
