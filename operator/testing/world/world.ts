@@ -18,7 +18,14 @@ import type {
   KVClusterStatus,
   ObservedSecret,
 } from "../../src/model/index.ts";
-import { generationOfTemplate, RESTART_ANNOTATION, SHARD_LABEL } from "../../src/model/names.ts";
+import {
+  generationOfTemplate,
+  RESTART_ANNOTATION,
+  RESTORE_ANNOTATION,
+  SHARD_LABEL,
+} from "../../src/model/names.ts";
+import { hasHibernateAnnotation } from "../../src/model/plan/facts/effective-spec.ts";
+import { formatTime } from "../../src/model/time.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { makeCluster } from "../model/plan.ts";
 import { admitApply, admitOwnerChange } from "./admission.ts";
@@ -176,12 +183,11 @@ export class World {
 
   create(spec: Partial<KVClusterSpec> = {}, given: object = {}): void {
     this.#clustersCreated += 1;
-    for (const { kubernetes } of this.parent === null ? this.shards : []) {
-      for (const claim of kubernetes.claims) claim.isForRestore = false;
-    }
     const cluster = makeCluster(spec);
     const uid = `uid-${this.name}-${this.#clustersCreated}`;
-    this.#save({ ...cluster, metadata: { ...cluster.metadata, ...given, uid } });
+    const firstMs = Date.parse(cluster.metadata.creationTimestamp);
+    const creationTimestamp = formatTime(firstMs + 1_000 * (this.#clustersCreated - 1));
+    this.#save({ ...cluster, metadata: { ...cluster.metadata, creationTimestamp, ...given, uid } });
   }
 
   editSpec(changes: Partial<KVClusterSpec>): void {
@@ -199,6 +205,12 @@ export class World {
     const { metadata } = this.cluster;
     const generation = metadata.generation + 1;
     this.#save({ ...this.cluster, metadata: { ...metadata, ...given, generation }, spec });
+  }
+
+  /** Replaces the KVCluster's annotations, which doesn't change its generation. */
+  annotate(annotations: Readonly<Record<string, string>> | undefined): void {
+    const { annotations: _, ...metadata } = this.cluster.metadata;
+    this.#save({ ...this.cluster, metadata: { ...metadata, ...(annotations && { annotations }) } });
   }
 
   /**
@@ -226,6 +238,7 @@ export class World {
         this.deleteChild(key);
     }
     this.certificates.deleteOwned();
+    this.restore.loseOwner("delete");
     for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
     for (const [name, { isOwned }] of this.secrets) if (isOwned) this.secrets.delete(name);
     for (const claim of kubernetes.claims.filter(({ isOwned }) => isOwned)) {
@@ -241,6 +254,7 @@ export class World {
   }
 
   #disown(): void {
+    this.restore.loseOwner("orphan");
     for (const [key, child] of this.children) {
       const { ownerReferences: _, ...metadata } = child.metadata;
       this.children.set(key, { ...child, metadata });
@@ -436,7 +450,8 @@ export class World {
     if (this.recovery.apply(object)) return;
     if (object.kind === "Pod") this.restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {
-      this.kubernetes.createRestoreClaim(sizeOf(object));
+      const restoreId = object.metadata.annotations?.[RESTORE_ANNOTATION] ?? "";
+      this.kubernetes.createRestoreClaim(sizeOf(object), restoreId);
     } else this.#applyChild(object);
   }
 
@@ -496,7 +511,8 @@ export class World {
     }
     const ordinals = members.map(({ name }) => Number(name.slice(this.name.length + 1)));
     const needed = Math.max(-1, ...ordinals) + 1;
-    if (replicas < Math.min(needed, current ?? needed) && this.cluster.spec.replicas !== 0) {
+    const isHibernated = this.cluster.spec.replicas === 0 || hasHibernateAnnotation(this.cluster);
+    if (replicas < Math.min(needed, current ?? needed) && !isHibernated) {
       throw new Violation(`the StatefulSet gets ${replicas} replicas, ${needed} hold members`);
     }
   }

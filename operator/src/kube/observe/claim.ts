@@ -11,6 +11,7 @@ import {
   ordinalOf,
   RESTORE_ANNOTATION,
   recoveredAnnotations,
+  restoreIdOf,
   SUBJECT_ANNOTATION,
   SUPERSEDED_LABEL,
   storeOf,
@@ -29,7 +30,11 @@ const PHASES: readonly ObservedClaim["phase"][] = ["Pending", "Bound", "Lost"];
 const SOURCES = ["volumeName", "selector", "dataSource", "dataSourceRef"];
 
 /** Returns the planner's view of a claim, or null if it has our labels but fits no pod's name. */
-export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
+export function observeClaim(
+  cluster: KVCluster,
+  claim: LiveObject,
+  restoreId: string = restoreIdOf(cluster),
+): ObservedClaim | null {
   const { name, uid, creationTimestamp, deletionTimestamp } = claim.metadata;
   const [template = ""] = name.split("-", 1);
   const generation = generationOfTemplate(template);
@@ -54,7 +59,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     isDeleting: deletionTimestamp !== undefined,
     isOwned: isOwnedBy(claim.metadata, owner),
     hasDeletedOwner: isOwnedByEarlier(claim.metadata, owner),
-    isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === owner,
+    isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === restoreId,
     generation,
     isSuperseded: claim.metadata.labels?.[SUPERSEDED_LABEL] === "true",
     ...salvageOf(claim),

@@ -7,6 +7,7 @@
 import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
 import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./children/children.ts";
+import { withEffectiveSpec } from "./facts/effective-spec.ts";
 import { type Facts, factsOf, isOutdated } from "./facts/facts.ts";
 import { outageOf } from "./facts/outage.ts";
 import { withInheritedStatus } from "./facts/recreation.ts";
@@ -38,7 +39,7 @@ export function createPlanner(
   planChildren: ChildrenPlanner,
 ): (observed: Observed, defaults: OperatorDefaults) => Plan {
   return (everything, defaults) => {
-    const observed = withInheritedStatus(withCurrentGeneration(everything));
+    const observed = withEffectiveSpec(withInheritedStatus(withCurrentGeneration(everything)));
     const { cluster } = observed;
     if (cluster.metadata.deletionTimestamp !== undefined) {
       const status = cluster.status ?? {};

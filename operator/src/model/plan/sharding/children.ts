@@ -87,6 +87,8 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
   const { cluster } = facts;
   const { name, uid, creationTimestamp } = cluster.metadata;
   const { number, cluster: live } = shard;
+  const kept = live?.status?.clusterId === undefined ? undefined : live.spec.shardOf?.restoreTime;
+  const restoreTime = kept ?? sharding.restore.restoreTime ?? creationTimestamp;
   const restartedAt = restartedAtOf(facts);
   const restore = restoreSpecOf(cluster);
   // Keep the shard's `bootstrap.restore` until shard 0 is restored, as the plan may still change.
@@ -94,14 +96,14 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
     cluster.status?.clusterId === undefined && live?.spec.bootstrap.restore?.archive !== undefined;
   const isUnrestored = isUndecided || sharding.unrestored.includes(number);
   const fromBackup = restore !== undefined && isUnrestored ? { restore } : {};
-  // `spec.bootstrap` is immutable once the shard has a cluster ID.
+  // Leave `spec.bootstrap` as it is once the shard has a cluster ID, as it has no effect then.
   const bootstrap = live?.status?.clusterId === undefined ? fromBackup : live.spec.bootstrap;
   const shardOf = {
     name,
     uid,
     number,
     joined: isJoined(shard) || (sharding.map === null && live?.spec.shardOf?.joined === true),
-    ...(bootstrap.restore === undefined ? {} : { restoreTime: creationTimestamp }),
+    ...(bootstrap.restore === undefined ? {} : { restoreTime }),
     ...(restartedAt === undefined ? {} : { restartedAt }),
   };
   return shardSpec(cluster, { shardOf, bootstrap, image });
