@@ -39,6 +39,17 @@ const key = { namespace, name: "store" };
 const RELEASE = "trial-kvcluster-operator";
 const account = `system:serviceaccount:${namespace}:${RELEASE}`;
 const CRDS = "customresourcedefinitions.apiextensions.k8s.io";
+/** The spec of a pod that the `restricted` level admits. It never runs. */
+const IDLE_POD = {
+  securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
+  containers: [
+    {
+      name: "idle",
+      image: "localhost/kvcluster/none:0",
+      securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
+    },
+  ],
+};
 const life = new AbortController();
 /** The CRDs that these tests installed, because they didn't exist before. */
 const ours: string[] = [];
@@ -248,8 +259,9 @@ test("the operator can reconcile a cluster with the chart's permissions", {
  * half a minute while CRDs change, as they do here. A pod that is created earlier stays.
  */
 async function isEnforced(quota: string): Promise<boolean> {
-  const pod = ["run", "probe", "--image=none", "--dry-run=server", "-n", namespace];
-  const { stderr } = await run("kubectl", pod);
+  const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "probe" }, spec: IDLE_POD };
+  const create = ["create", "--dry-run=server", "-n", namespace, "-f", "-"];
+  const { stderr } = await run("kubectl", create, { input: JSON.stringify(pod) });
   return stderr.includes(`exceeded quota: ${quota}`);
 }
 
@@ -321,10 +333,9 @@ test("the operator's RBAC rules from the Helm chart let it create the volume cla
   const labels = { "kvcluster.io/cluster": key.name };
   const size = { requests: { storage: "1Gi" } };
   const claim = { accessModes: ["ReadWriteOnce"], resources: size };
-  const containers = [{ name: "restore", image: "localhost/kvcluster/none:0" }];
   const parts = [
     { kind: "PersistentVolumeClaim", spec: claim },
-    { kind: "Pod", spec: { containers } },
+    { kind: "Pod", spec: IDLE_POD },
   ];
   for (const part of parts) {
     const object = { apiVersion: "v1", metadata: { ...metadata, labels }, ...part };
