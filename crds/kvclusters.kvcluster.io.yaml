@@ -2354,6 +2354,10 @@ spec:
                           available:
                             type: boolean
                             description: Whether it's up. To serve keys, it also needs shard 0.
+                          rolledBackId:
+                            type: string
+                            description: Its cluster ID, if shard 0 reports it as rolled back.
+                            maxLength: 253
                           ranges:
                             type: integer
                             description: Key ranges that it owns.
@@ -2415,6 +2419,34 @@ spec:
                         description: Number of a shard.
                         minimum: 0
                         format: int64
+                    restoreTime:
+                      type: string
+                      description: Identifies the unfinished restore of all shards.
+                      maxLength: 253
+                    restoreRequest:
+                      type: string
+                      description: Hash of the settings of that restore.
+                      maxLength: 253
+                    transient:
+                      type: array
+                      description: Shards that are starting or leaving. A recreated parent deletes their objects if the
+                        store doesn't have them.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          number:
+                            type: integer
+                            description: Number of the shard.
+                            minimum: 0
+                            format: int64
+                          clusterId:
+                            type: string
+                            description: Its cluster ID, once it has one.
+                            maxLength: 253
+                        required:
+                          - number
                   required:
                     - ready
                     - mapVersion

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart c41aaa0e6424cb994493133287f861b9
+# chart 3cb16cafae468942ac5fcf1affedc6e1
 ---
 apiVersion: v1
 kind: Namespace
@@ -22,6 +22,7 @@ metadata:
     app.kubernetes.io/part-of: kvcluster
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: kvcluster-operator
@@ -1003,6 +1004,7 @@ spec:
                       type: object
                       description: Resources that the scheduler reserves.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -1016,6 +1018,7 @@ spec:
                       type: object
                       description: Maximum resources of the container.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -1831,6 +1834,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyPeer`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     egress:
                       type: array
                       description: "Left out: the policy doesn't restrict what nodes connect to. A list, also an empty one: nodes reach each other, DNS, and what the list allows. Set it where another policy denies egress. It has to allow the bucket of `spec.backup`."
@@ -1840,6 +1844,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyEgressRule`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                   default:
                     enabled: true
                     clients: []
@@ -1914,10 +1919,12 @@ spec:
                 settings:
                   type: object
                   description: "Settings of the nodes, by the names of their own configuration. Left out: the node's defaults. A change rolls the pods."
+                  nullable: true
                   properties:
                     limits:
                       type: object
                       description: Limits of requests.
+                      nullable: true
                       properties:
                         keyBytesMax:
                           type: integer
@@ -1970,6 +1977,7 @@ spec:
                     storage:
                       type: object
                       description: Caches of each node. Their defaults follow from the memory limit.
+                      nullable: true
                       properties:
                         blockCacheBytes:
                           type: integer
@@ -1992,6 +2000,7 @@ spec:
                     compaction:
                       type: object
                       description: How much history the store keeps.
+                      nullable: true
                       properties:
                         retentionRevisions:
                           type: integer
@@ -2020,6 +2029,7 @@ spec:
                     auth:
                       type: object
                       description: Tokens.
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: "!has(self.tokenLifetimeMaxMs) || self.tokenLifetimeMaxMs == 0 || self.tokenLifetimeMaxMs >= 600000"
                           message: "tokenLifetimeMaxMs must be 0 or at least 600000: the operator and service accounts have tokens that live for minutes"
@@ -2039,6 +2049,7 @@ spec:
                     audit:
                       type: object
                       description: The log of what clients did. Without `file`, there is none.
+                      nullable: true
                       properties:
                         file:
                           description: "`-`: standard output. The other one is on the node's volume."
@@ -2096,6 +2107,7 @@ spec:
                       type: object
                       description: Labels that a Kubernetes node must have.
                       maxProperties: 32
+                      nullable: true
                       additionalProperties:
                         type: string
                         maxLength: 63
@@ -2103,6 +2115,7 @@ spec:
                       type: object
                       description: "`Affinity`. Left out: nodes are spread over hosts."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     tolerations:
                       type: array
                       description: Taints that are tolerated.
@@ -2112,6 +2125,7 @@ spec:
                         type: object
                         description: A `Toleration`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     topologySpreadConstraints:
                       type: array
                       description: "Instead of the operator's: spread over zones and hosts where possible."
@@ -2121,6 +2135,7 @@ spec:
                         type: object
                         description: A `TopologySpreadConstraint`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     priorityClassName:
                       type: string
                       description: Priority class of the pods.
@@ -2153,10 +2168,12 @@ spec:
                       type: object
                       description: "`PodSecurityContext`, instead of the operator's. `{}` sets nothing, so that the platform chooses user and group, as OpenShift does."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     containerSecurityContext:
                       type: object
                       description: "`SecurityContext` of the node's container, instead of the operator's."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     env:
                       type: array
                       description: Additional environment variables of the node's container.
@@ -2454,9 +2471,7 @@ spec:
                       type: array
                       description: All shards.
                       maxItems: 16
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - name
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:
@@ -2481,6 +2496,10 @@ spec:
                           available:
                             type: boolean
                             description: Whether it's up. To serve keys, it also needs shard 0.
+                          rolledBackId:
+                            type: string
+                            description: Its cluster ID, if shard 0 reports it as rolled back.
+                            maxLength: 253
                           ranges:
                             type: integer
                             description: Key ranges that it owns.
@@ -2542,6 +2561,33 @@ spec:
                         description: Number of a shard.
                         minimum: 0
                         format: int64
+                    restoreTime:
+                      type: string
+                      description: Identifies the unfinished restore of all shards.
+                      maxLength: 253
+                    restoreRequest:
+                      type: string
+                      description: Hash of the settings of that restore.
+                      maxLength: 253
+                    transient:
+                      type: array
+                      description: Shards that are starting or leaving. A recreated parent deletes their objects if the store doesn't have them.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          number:
+                            type: integer
+                            description: Number of the shard.
+                            minimum: 0
+                            format: int64
+                          clusterId:
+                            type: string
+                            description: Its cluster ID, once it has one.
+                            maxLength: 253
+                        required:
+                          - number
                   required:
                     - ready
                     - mapVersion
@@ -2754,9 +2800,7 @@ spec:
                       type: array
                       description: The other keys of the key ring.
                       maxItems: 256
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - id
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:

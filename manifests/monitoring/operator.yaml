@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart c41aaa0e6424cb994493133287f861b9
+# chart 3cb16cafae468942ac5fcf1affedc6e1
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -7,7 +7,7 @@ import {
   ScriptedApiServer,
   wireObject,
 } from "../../testing/kube/scripted-api-server.ts";
-import { controllerRef, type KubeAction } from "../model/index.ts";
+import { controllerRef, type KubeAction, RESTORE_ANNOTATION } from "../model/index.ts";
 import type { KubePort } from "../reconcile/index.ts";
 import { Caches } from "./cache/caches.ts";
 import { OwnWrites } from "./cache/own-writes.ts";
@@ -439,4 +439,34 @@ test("the admin Secret is read by name, and is null until it exists", async (t) 
   assert.equal(request.path, `/api/v1/${SHOP}/secrets/store-auth`);
   request.reply(200, wireObject("store-auth", "1", { data: { "jwt-secret": base64("s3cret\n") } }));
   assert.equal(new TextDecoder().decode((await present) ?? undefined), "s3cret");
+});
+
+test("an uncached observation of a parent lists its shards' StatefulSets, pods and claims", async (t) => {
+  const bench = await start(t);
+  const sharding = { shards: 2, balance: true, retainSeconds: 10 };
+  const parent = { ...cluster, spec: { ...cluster.spec, sharding } };
+  const looking = bench.port.observe(parent, "fresh");
+  const labels = { "kvcluster.io/cluster": "store-s1", "app.kubernetes.io/instance": "store-s1" };
+  const annotations = { [RESTORE_ANNOTATION]: parent.metadata.creationTimestamp };
+  const names: Readonly<Record<string, string>> = {
+    statefulsets: "store-s1",
+    pods: "store-s1-0",
+    persistentvolumeclaims: "data-store-s1-0",
+  };
+  for (let i = 0; i < 18; i++) {
+    const request = await bench.server.next();
+    const plural = request.path.split("/").at(-1) ?? "";
+    const isOfShards = request.query("labelSelector")?.includes(" in (store-s1,store-s2,");
+    const { metadata } = Object(wireObject(names[plural] ?? "", "1"));
+    const items = isOfShards ? [{ metadata: { ...metadata, labels, annotations } }] : [];
+    if (request.url.search === "") request.reject(404, "NotFound");
+    else request.reply(200, { metadata: { resourceVersion: "1" }, items });
+  }
+  const [first, second] = (await looking).shards ?? [];
+  assert.partialDeepStrictEqual(first, {
+    children: [{ kind: "StatefulSet" }],
+    pods: [{ name: "store-s1-0" }],
+    claims: [{ name: "data-store-s1-0", isForRestore: true }],
+  });
+  assert.deepEqual([second?.children, second?.pods, second?.claims], [[], [], []]);
 });

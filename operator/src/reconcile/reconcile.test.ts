@@ -91,7 +91,10 @@ test("an alarm from the caches isn't written if the fresh read fails", async () 
   const ports = new Ports();
   ports.failing.set("observe fresh", codeError("unavailable"));
   await run(ports, () => ({ actions: [], status: { conditions: [alarm] } }));
-  assert.deepEqual(ports.statuses, []);
+  assert.deepEqual(
+    ports.statuses.flatMap(({ conditions = [] }) => conditions),
+    [],
+  );
 });
 
 test("an alarm from the caches isn't written after a conflict with a newer KVCluster", async () => {

@@ -301,7 +301,10 @@ test("the cluster is reported as Stalled if the operator repeats the same action
   const stalled = statusAt(NOW + 600_000, stuck("a"), first);
   assert.equal(stalledOf(stalled), "True Replacing");
   assert.match(stalled.conditions?.[4]?.message ?? "", /demo-2.* no effect for 10 minutes/);
-  assert.equal(stalledOf(statusAt(NOW + 601_000, stuck("b"), stalled)), "False AsExpected");
+  // Deleting the pod's successor is no progress, but another kind of action is.
+  assert.equal(stalledOf(statusAt(NOW + 601_000, stuck("b"), stalled)), "True Replacing");
+  const next = statusAt(NOW + 601_000, { voters: [0, 1], nodes: { 2: "blank" } }, stalled);
+  assert.equal(stalledOf(next), "False AsExpected");
 });
 
 test("a recreated KVCluster inherits the status that is saved on its volume claims only if the cluster ID matches", () => {

@@ -124,7 +124,8 @@ test("a restore from a truncated backup file is reported as failed, and retried 
 test("an evicted restore pod is recreated", () => {
   const restorePod = podWith({ type: "disrupted" });
   assert.deepEqual(actionsFor({ ...ownClaim, restorePod }), ["delete demo-restore"]);
-  assert.deepEqual(actionsFor({ ...ownClaim, restorePod: { ...restorePod, isLeaving: true } }), []);
+  const deleted = { ...restorePod, isLeaving: true, deletingUntil: Number.MAX_SAFE_INTEGER };
+  assert.deepEqual(actionsFor({ ...ownClaim, restorePod: deleted }), []);
 });
 
 test("the claim of an unfinished restore is deleted with the KVCluster", () => {
