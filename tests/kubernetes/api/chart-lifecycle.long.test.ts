@@ -137,7 +137,9 @@ test("a cluster-wide operator may read Secrets by name, but not list them", asyn
   try {
     await getsRight(account, ["list", "kvclusters.kvcluster.io"], null);
     await getsRight(account, ["get", "secrets"], watched);
-    for (const verb of ["list", "watch", "update", "delete", "deletecollection"]) {
+    // Changing a Secret's owner needs this right, where the API server checks owner references.
+    await getsRight(account, ["delete", "secrets"], watched);
+    for (const verb of ["list", "watch", "update", "deletecollection"]) {
       assert.equal(await mayDo(account, [verb, "secrets"], null), false, verb);
     }
     for (const foreign of ["nodes", "roles.rbac.authorization.k8s.io", "deployments.apps"]) {

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import type { KVRestore } from "../../../operator/src/model/index.ts";
+import { onePerZone } from "../harness/placement.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import { API, type Store, TEST_SPEC } from "../harness/store.test-kit.ts";
 import { SyncLoop } from "../harness/sync-loop.test-kit.ts";
@@ -36,10 +37,11 @@ function newSite(name: string): Promise<Store> {
 
 function cluster({ name, namespace }: Store, spec: object): object {
   const head = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster" };
+  const own = "podTemplate" in spec ? (spec.podTemplate as object) : {};
   return {
     ...head,
     metadata: { name, namespace },
-    spec: { ...TEST_SPEC, ...SHARDED_SPEC, ...spec },
+    spec: { ...TEST_SPEC, ...SHARDED_SPEC, ...spec, podTemplate: { ...onePerZone(name), ...own } },
   };
 }
 
