@@ -170,7 +170,7 @@ test("a scale-up that can't be scheduled doesn't block a rolling update", () => 
   const podChanges = { ...allOld, 3: pending, 4: pending };
   const nodes = { 3: "unreachable", 4: "unreachable" } as const;
   const scene = { spec: { replicas: 5 }, voters: [0, 1, 2], nodes, podChanges };
-  assert.deepEqual(runStep(rollingUpdate, scene), ["deletePod demo-2"]);
+  assert.deepEqual(runStep(rollingUpdate, scene), ["evictPod demo-2"]);
 });
 
 test("a rolling update restarts no voter if the remaining voters would be too few for a majority", () => {
