@@ -18,13 +18,20 @@ import type {
   KVClusterStatus,
   ObservedSecret,
 } from "../../src/model/index.ts";
-import { generationOfTemplate, RESTART_ANNOTATION, SHARD_LABEL } from "../../src/model/names.ts";
+import {
+  generationOfTemplate,
+  RESTART_ANNOTATION,
+  RESTORE_ANNOTATION,
+  SHARD_LABEL,
+} from "../../src/model/names.ts";
 import { hasHibernateAnnotation } from "../../src/model/plan/facts/effective-spec.ts";
+import { formatTime } from "../../src/model/time.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { makeCluster } from "../model/plan.ts";
 import { admitApply, admitOwnerChange } from "./admission.ts";
 import { SimCertificates } from "./certificates.ts";
 import { SimKubeError } from "./error.ts";
+import { admitEviction } from "./eviction.ts";
 import { SimKubernetes, type SimPod } from "./kubernetes.ts";
 import { type ShardsReport, SimNodes } from "./nodes.ts";
 import { createRandom, type Random } from "./random.ts";
@@ -176,12 +183,11 @@ export class World {
 
   create(spec: Partial<KVClusterSpec> = {}, given: object = {}): void {
     this.#clustersCreated += 1;
-    for (const { kubernetes } of this.parent === null ? this.shards : []) {
-      for (const claim of kubernetes.claims) claim.isForRestore = false;
-    }
     const cluster = makeCluster(spec);
     const uid = `uid-${this.name}-${this.#clustersCreated}`;
-    this.#save({ ...cluster, metadata: { ...cluster.metadata, ...given, uid } });
+    const firstMs = Date.parse(cluster.metadata.creationTimestamp);
+    const creationTimestamp = formatTime(firstMs + 1_000 * (this.#clustersCreated - 1));
+    this.#save({ ...cluster, metadata: { ...cluster.metadata, creationTimestamp, ...given, uid } });
   }
 
   editSpec(changes: Partial<KVClusterSpec>): void {
@@ -232,6 +238,7 @@ export class World {
         this.deleteChild(key);
     }
     this.certificates.deleteOwned();
+    this.restore.loseOwner("delete");
     for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
     for (const [name, { isOwned }] of this.secrets) if (isOwned) this.secrets.delete(name);
     for (const claim of kubernetes.claims.filter(({ isOwned }) => isOwned)) {
@@ -247,6 +254,7 @@ export class World {
   }
 
   #disown(): void {
+    this.restore.loseOwner("orphan");
     for (const [key, child] of this.children) {
       const { ownerReferences: _, ...metadata } = child.metadata;
       this.children.set(key, { ...child, metadata });
@@ -442,7 +450,8 @@ export class World {
     if (this.recovery.apply(object)) return;
     if (object.kind === "Pod") this.restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {
-      this.kubernetes.createRestoreClaim(sizeOf(object));
+      const restoreId = object.metadata.annotations?.[RESTORE_ANNOTATION] ?? "";
+      this.kubernetes.createRestoreClaim(sizeOf(object), restoreId);
     } else this.#applyChild(object);
   }
 
@@ -550,16 +559,7 @@ export class World {
     const pod = kubernetes.pods.find((one) => one.name === name);
     if (pod === undefined) return;
     if (uid !== undefined && pod.uid !== uid) throw new SimKubeError("conflict", "another pod");
-    const allowed = at(
-      this.children.get(`PodDisruptionBudget/${this.name}`),
-      "spec",
-      "maxUnavailable",
-    );
-    const ready = kubernetes.pods.filter((one) => one.isReady && one.deletingUntil === null);
-    const unavailable = (kubernetes.statefulSet?.replicas ?? 0) - ready.length;
-    if (typeof allowed === "number" && unavailable >= allowed) {
-      throw new SimKubeError("disruptionBudget", `${unavailable} of ${allowed} are unavailable`);
-    }
+    admitEviction(kubernetes, pod, this.children.get(`PodDisruptionBudget/${this.name}`));
     if (uid === undefined) kubernetes.deletePod(pod);
     else this.#deletePod(uid, false);
   }

@@ -11,6 +11,7 @@ import {
   ordinalOf,
   RESTORE_ANNOTATION,
   recoveredAnnotations,
+  restoreIdOf,
   SUBJECT_ANNOTATION,
   SUPERSEDED_LABEL,
   storeOf,
@@ -20,7 +21,6 @@ import {
   isOwnedBy,
   isOwnedByEarlier,
   type LiveObject,
-  recordsOf,
   textOf,
   timeOf,
 } from "../client/decode-json.ts";
@@ -28,17 +28,13 @@ import {
 const PHASES: readonly ObservedClaim["phase"][] = ["Pending", "Bound", "Lost"];
 /** Fields of a claim's spec that give it existing data. */
 const SOURCES = ["volumeName", "selector", "dataSource", "dataSourceRef"];
-const RESIZE_ERRORS: ReadonlySet<unknown> = new Set(["ControllerResizeError", "NodeResizeError"]);
-const MESSAGE_CHARACTERS_MAX = 300;
-
-function resizeErrorOf(status: unknown): string | null {
-  const error = recordsOf(at(status, "conditions")).find(({ type }) => RESIZE_ERRORS.has(type));
-  if (error === undefined) return null;
-  return (textOf(error["message"]) || String(error["type"])).slice(0, MESSAGE_CHARACTERS_MAX);
-}
 
 /** Returns the planner's view of a claim, or null if it has our labels but fits no pod's name. */
-export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
+export function observeClaim(
+  cluster: KVCluster,
+  claim: LiveObject,
+  restoreId: string = restoreIdOf(cluster),
+): ObservedClaim | null {
   const { name, uid, creationTimestamp, deletionTimestamp } = claim.metadata;
   const [template = ""] = name.split("-", 1);
   const generation = generationOfTemplate(template);
@@ -49,7 +45,6 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
   const storageClassName = textOf(at(claim, "spec", "storageClassName"));
   const phase = PHASES.find((one) => one === at(status, "phase")) ?? "Pending";
   const hasSource = SOURCES.some((field) => at(claim, "spec", field) != null);
-  const resizeError = resizeErrorOf(status);
   const owner = storeOf(cluster).uid;
   return {
     name,
@@ -57,7 +52,6 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     uid,
     phase,
     ...(phase === "Pending" && !hasSource ? { isUnprovisioned: true } : {}),
-    ...(resizeError === null ? {} : { resizeError }),
     requested: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     capacity: textOf(at(status, "capacity", "storage")),
     ...(storageClassName === null ? {} : { storageClassName }),
@@ -65,7 +59,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     isDeleting: deletionTimestamp !== undefined,
     isOwned: isOwnedBy(claim.metadata, owner),
     hasDeletedOwner: isOwnedByEarlier(claim.metadata, owner),
-    isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === owner,
+    isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === restoreId,
     generation,
     isSuperseded: claim.metadata.labels?.[SUPERSEDED_LABEL] === "true",
     ...salvageOf(claim),

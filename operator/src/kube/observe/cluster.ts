@@ -12,12 +12,13 @@ import {
   type NeededSecret,
   namedConfigMaps,
   neededSecrets,
+  type ObservedClaim,
   type ObservedSecret,
   POD_SELECTOR,
   sharedChildren,
   storeOf,
 } from "../../model/index.ts";
-import type { ClusterKey, KubeView, ReadMode } from "../../reconcile/index.ts";
+import type { KubeView, ReadMode } from "../../reconcile/index.ts";
 import type { Caches } from "../cache/caches.ts";
 import type { AbsenceMemory } from "../cache/missing-pods.ts";
 import type { MutationMemory } from "../cache/mutation-memory.ts";
@@ -41,6 +42,7 @@ import { readCertManager } from "./certificate-resource.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 import { readRejections } from "./rejected-pods.ts";
+import { readResize } from "./resize.ts";
 import { observePlanPod, observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 import { observeRelatives } from "./shards.ts";
 import { observeStatefulSet } from "./stateful-set.ts";
@@ -67,8 +69,8 @@ export async function observeCluster(
   cluster: KVCluster,
   mode: ReadMode,
 ): Promise<KubeView> {
-  const { name, namespace } = cluster.metadata;
-  const cached = readCaches(parts, { name, namespace });
+  const { name } = cluster.metadata;
+  const cached = readCaches(parts, cluster);
   const { connection } = parts;
   const [raw, { secrets, unmanaged }, { certificates, ...others }, configMaps, certManager] =
     await Promise.all([
@@ -80,9 +82,7 @@ export async function observeCluster(
     ]);
   const rejectedPods = await readRejections(parts, cluster.metadata, raw);
   const pods = raw.pods.map((pod) => observePod(name, pod)).filter((pod) => pod !== null);
-  const claims = raw.claims
-    .map((claim) => observeClaim(cluster, claim))
-    .filter((claim) => claim !== null);
+  const claims = await readClaims(connection, cluster, raw.claims);
   const statefulSet = raw.statefulSet === null ? null : observeStatefulSet(raw.statefulSet);
   const volumes = {
     known: raw.claims,
@@ -93,11 +93,7 @@ export async function observeCluster(
   return {
     cluster,
     ...(await observeRelatives(parts, cluster, mode)),
-    children: byKindAndName([
-      ...raw.children,
-      ...certManager.objects,
-      ...readShared(parts, cluster),
-    ]),
+    children: byKindAndName([...raw.children, ...certManager.objects]),
     mutations: parts.mutations.of(cluster.metadata),
     secrets,
     passwords: await readPasswords(connection, cluster),
@@ -106,7 +102,7 @@ export async function observeCluster(
     statefulSet,
     pods: pods.sort((a, b) => a.ordinal - b.ordinal),
     rejectedPods,
-    claims: claims.sort((a, b) => a.ordinal - b.ordinal),
+    claims: claims.toSorted((a, b) => a.ordinal - b.ordinal),
     restorePod: observeRestorePod(cluster, raw.pods),
     planPod: observePlanPod(cluster, raw.pods),
     ...(await readArchiveClaim(connection, cluster)),
@@ -116,6 +112,20 @@ export async function observeCluster(
     capabilities: { ...parts.caches.capabilities, certificate: certManager.certificate },
     certificates,
   };
+}
+
+async function readClaims(
+  connection: KubeConnection,
+  cluster: KVCluster,
+  claims: readonly LiveObject[],
+): Promise<readonly ObservedClaim[]> {
+  const read = async (live: LiveObject): Promise<readonly ObservedClaim[]> => {
+    const claim = observeClaim(cluster, live);
+    if (claim === null) return [];
+    const resize = await readResize(connection, live);
+    return [resize === null ? claim : { ...claim, resize }];
+  };
+  return (await Promise.all(claims.map(read))).flat();
 }
 
 /** Returns a cluster's KVRestores, oldest first. One that is being deleted counts as canceled. */
@@ -130,8 +140,9 @@ function restoresOf({ metadata }: KVCluster, all: readonly unknown[]): readonly 
     );
 }
 
-function readCaches({ caches }: ObserveParts, key: ClusterKey): Raw {
-  const children = caches.childrenOf(key);
+function readCaches({ caches }: ObserveParts, cluster: KVCluster): Raw {
+  const key = { namespace: cluster.metadata.namespace, name: cluster.metadata.name };
+  const children = [...caches.childrenOf(key), ...readShared(caches, cluster)];
   return {
     statefulSet: children.find((child) => isStatefulSet(child, key.name)) ?? null,
     pods: caches.podsOf(key),
@@ -141,7 +152,7 @@ function readCaches({ caches }: ObserveParts, key: ClusterKey): Raw {
   };
 }
 
-function readShared({ caches }: ObserveParts, cluster: KVCluster): readonly LiveObject[] {
+function readShared(caches: Caches, cluster: KVCluster): readonly LiveObject[] {
   const shared = sharedChildren(cluster);
   const parent = { namespace: cluster.metadata.namespace, name: storeOf(cluster).name };
   const children = shared.length === 0 ? [] : caches.childrenOf(parent);
@@ -150,25 +161,45 @@ function readShared({ caches }: ObserveParts, cluster: KVCluster): readonly Live
 
 async function readFresh(
   connection: KubeConnection,
-  { metadata }: KVCluster,
+  cluster: KVCluster,
   cachedChildren: readonly LiveObject[],
 ): Promise<Raw> {
-  const { name, namespace } = metadata;
+  const { name, namespace } = cluster.metadata;
   const labelSelector = `${POD_SELECTOR},${INSTANCE_LABEL}=${name}`;
   const list = (resource: Resource): Promise<readonly LiveObject[]> =>
     listObjects(connection, { resource, namespace, labelSelector }).then(({ objects }) => objects);
   const key = { namespace, name: childNames(name).statefulSet };
-  const [found, pods, claims, { objects: restores }] = await Promise.all([
+  const [found, pods, claims, { objects: restores }, services] = await Promise.all([
     readObject(connection, { resource: resources.statefulSet, key }),
     list(resources.pod),
     list(resources.claim),
     listObjects(connection, { resource: resources.kvRestore, namespace }),
+    readServices(connection, cluster),
   ]);
   // A StatefulSet that lost our label counts as missing, so the next apply restores the label.
   const statefulSet = found !== null && labelOf(found, CLUSTER_LABEL) === name ? found : null;
-  const others = cachedChildren.filter((child) => !isStatefulSet(child, name));
+  const others = [
+    ...cachedChildren.filter((child) => !isStatefulSet(child, name) && child.kind !== "Service"),
+    ...services,
+  ];
   const children = statefulSet === null ? others : [...others, statefulSet];
   return { statefulSet, pods, claims, children, restores };
+}
+
+/** Lists a cluster's own Services, and the one that a shard shares with its parent. */
+async function readServices(
+  connection: KubeConnection,
+  cluster: KVCluster,
+): Promise<readonly LiveObject[]> {
+  const { name, namespace } = cluster.metadata;
+  const labelSelector = `${CLUSTER_LABEL} in (${[...new Set([name, storeOf(cluster).name])]})`;
+  const scope = { resource: resources.service, namespace, labelSelector };
+  const { objects } = await listObjects(connection, scope);
+  const shared = sharedChildren(cluster);
+  return objects.filter(
+    (one) =>
+      labelOf(one, CLUSTER_LABEL) === name || shared.includes(`Service/${one.metadata.name}`),
+  );
 }
 
 function isStatefulSet({ kind, metadata }: KubeObject, cluster: string): boolean {
