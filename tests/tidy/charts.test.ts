@@ -101,7 +101,7 @@ test("each of the operator's RBAC rules names one kind, with no wildcard or bulk
     assert.deepEqual([rule.apiGroups.length, rule.resources.length], [1, 1]);
   }
   const verbs = rules.flatMap((rule) => (rule.resources[0] === "secrets" ? rule.verbs : []));
-  assert.deepEqual([...verbs].sort(), ["create", "get", "patch"]);
+  assert.deepEqual([...verbs].sort(), ["create", "delete", "get", "patch"]);
 });
 
 test("the operator's RBAC rules name the kinds that it reads and writes, and no others", () => {
