@@ -387,7 +387,7 @@ export class SimKubernetes {
 
   observedClaims(
     cluster: KVCluster | null,
-    restoreId = cluster && restoreIdOf(cluster),
+    restoreId: string | null = cluster && restoreIdOf(cluster),
   ): readonly ObservedClaim[] {
     return [...this.claims, ...this.inactiveClaims]
       .map(
