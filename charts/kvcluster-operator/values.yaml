@@ -25,6 +25,8 @@ nodeImage:
 
 # Empty: every namespace. Else only these, and the operator has no rights elsewhere.
 watchNamespaces: []
+# Adds the release's namespace to that list.
+watchOwnNamespace: false
 
 # Empty: NAMESPACE/NAME of the release. A KVCluster is managed by one class only.
 operatorClass: ""

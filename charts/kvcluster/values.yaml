@@ -1,4 +1,5 @@
-# The KVCluster's name; empty: the release's. Pods and Services are named after it.
+# The KVCluster's name. Pods and Services are named after it.
+# Empty: the release's name, or RELEASE-ALIAS in a dependency of another chart.
 name: ""
 labels: {}
 annotations: {}

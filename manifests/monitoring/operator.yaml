@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 102fe668cc10a6d0d249e001526ccf21
+# chart 2655e84693b6f637ae517085b82eea8a
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -71,14 +71,12 @@ function descriptionOf({ schema }: Value, whole: ValueSchema): string {
 
 export function valuesReference(): string {
   const { schema, defaults } = readValues();
-  const rows = [...valuesOf(schema, defaults)]
-    .filter(({ path }) => path !== "global")
-    .map((value) => {
-      const description = descriptionOf(value, schema);
-      if (description === "") throw new Error(`values.schema.json: ${value.path} is not described`);
-      const cells = [`\`${value.path}\``, typeOf(value.schema), show(value.fallback), description];
-      return `| ${cells.join(" | ")} |`;
-    });
+  const rows = [...valuesOf(schema, defaults)].map((value) => {
+    const description = descriptionOf(value, schema);
+    if (description === "") throw new Error(`values.schema.json: ${value.path} is not described`);
+    const cells = [`\`${value.path}\``, typeOf(value.schema), show(value.fallback), description];
+    return `| ${cells.join(" | ")} |`;
+  });
   return `<!-- Made by scripts/charts/values-reference.ts from the chart. Do not edit. -->
 
 # Values of the operator's chart

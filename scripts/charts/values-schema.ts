@@ -82,8 +82,20 @@ export function valuesSchema(definition: string): string {
     type: "object",
     additionalProperties: false,
     properties: {
-      global: { type: "object", description: "What Helm hands to every subchart; not used." },
-      name: { type: "string", description: "Empty: the release's name." },
+      global: {
+        type: "object",
+        description:
+          "Values of a parent chart. This chart uses `imageRegistry` and `imagePullSecrets`.",
+      },
+      enabled: {
+        type: "boolean",
+        description:
+          "For the `condition` of a parent chart's dependency. This chart doesn't read it.",
+      },
+      name: {
+        type: "string",
+        description: "Empty: the release's name, or `RELEASE-ALIAS` in a dependency.",
+      },
       labels: { ...strings, description: "More labels on the KVCluster." },
       annotations: { ...strings, description: "Annotations on the KVCluster." },
       spec,

@@ -55,7 +55,8 @@ function leavesOf(values: unknown, prefix = ""): string[] {
 
 test("each value of the operator's chart has a default and a place in the schema", () => {
   const { schema, defaults } = readValues();
-  const values = [...valuesOf(schema, defaults)].filter(({ path }) => path !== "global");
+  const ofParent = ["global", "enabled"];
+  const values = [...valuesOf(schema, defaults)].filter(({ path }) => !ofParent.includes(path));
   assertNone(values.flatMap((v) => (v.fallback === undefined ? [`no default: ${v.path}`] : [])));
   const known = values.map(({ path }) => path);
   const isKnown = (leaf: string): boolean => known.some((k) => `${leaf}.`.startsWith(`${k}.`));

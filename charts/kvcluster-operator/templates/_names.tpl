@@ -1,9 +1,11 @@
+{{/* In a dependency, .Chart.Name is the alias, which may have capitals and underscores. */}}
 {{- define "kvcluster-operator.name" -}}
-{{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" }}
+{{- $alias := regexReplaceAll "([a-z0-9])([A-Z])" .Chart.Name "${1}-${2}" | lower | replace "_" "-" }}
+{{- default $alias .Values.nameOverride | trunc 63 | trimSuffix "-" }}
 {{- end }}
 
 {{- define "kvcluster-operator.fullname" -}}
-{{- $name := default .Chart.Name .Values.nameOverride }}
+{{- $name := include "kvcluster-operator.name" . }}
 {{- if .Values.fullnameOverride }}
 {{- .Values.fullnameOverride | trunc 52 | trimSuffix "-" }}
 {{- else if contains $name .Release.Name }}
@@ -39,12 +41,18 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
+{{/* The watched namespaces, separated by commas. Empty: all of them. */}}
+{{- define "kvcluster-operator.watchNamespaces" -}}
+{{- $own := .Values.watchOwnNamespace | default false | ternary (list .Release.Namespace) list }}
+{{- concat (default list .Values.watchNamespaces) $own | uniq | join "," }}
+{{- end }}
+
 {{/* An image reference. Arguments: the values, the name of an image there, the default tag. */}}
 {{- define "kvcluster-operator.image" -}}
 {{- $name := index . 1 }}
 {{- $image := get (index . 0) $name }}
 {{- $missing := printf "%s.repository is needed: no images are published yet. Build them with `make images REGISTRY=host/project`, push them, and name the repository" $name }}
-{{- $repository := required $missing $image.repository }}
+{{- $repository := include "kvcluster-operator.inGlobalRegistry" (list (index . 0) (required $missing $image.repository)) }}
 {{- if $image.digest }}
 {{- printf "%s@%s" $repository $image.digest }}
 {{- else }}

@@ -8,7 +8,7 @@ metadata:
     {{- include "kvcluster-operator.labels" . | nindent 4 }}
 rules:
   {{- include "kvcluster-operator.definitionRule" . | nindent 2 }}
-  {{- if not .Values.watchNamespaces }}
+  {{- if not (include "kvcluster-operator.watchNamespaces" .) }}
   {{- include "kvcluster-operator.rules" . | nindent 2 }}
   {{- end }}
 ---

@@ -23,9 +23,9 @@ spec:
       automountServiceAccountToken: true
       enableServiceLinks: false
       terminationGracePeriodSeconds: 30
-      {{- with .Values.imagePullSecrets }}
+      {{- with include "kvcluster-operator.withGlobalPullSecrets" (list .Values .Values.imagePullSecrets) }}
       imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
@@ -58,7 +58,7 @@ spec:
             - name: OPERATOR_CLASS
               value: {{ .Values.operatorClass | quote }}
             - name: WATCH_NAMESPACES
-              value: {{ uniq .Values.watchNamespaces | join "," | quote }}
+              value: {{ include "kvcluster-operator.watchNamespaces" . | quote }}
             - name: RUNBOOK_BASE_URL
               value: {{ .Values.monitoring.runbookBaseUrl | quote }}
             - name: LOG_LEVEL

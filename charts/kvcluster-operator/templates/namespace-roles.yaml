@@ -1,6 +1,6 @@
 {{- /* With watchNamespaces: the same rules, in each of these namespaces and nowhere else. */ -}}
 {{- if .Values.rbac.create }}
-{{- range $namespace := uniq .Values.watchNamespaces }}
+{{- range $namespace := include "kvcluster-operator.watchNamespaces" . | splitList "," | compact }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,4 +1,4 @@
-{{- $name := default .Release.Name .Values.name }}
+{{- $name := include "kvcluster.store.name" . }}
 {{- $annotations := deepCopy (default (dict) .Values.annotations) }}
 {{- if hasKey .Values.spec "shardOf" }}
 {{- fail "Only the operator sets spec.shardOf. Set spec.sharding on the parent instead." }}
@@ -18,10 +18,18 @@ a conflict. The annotation distinguishes that from a store that Helm itself has 
 {{- end }}
 {{- end }}
 {{- end }}
+{{- $spec := deepCopy .Values.spec }}
+{{- with $spec.image }}
+{{- $_ := set $spec "image" (include "kvcluster.store.inGlobalRegistry" (list $.Values .)) }}
+{{- end }}
+{{- $pod := default dict $spec.podTemplate }}
+{{- with include "kvcluster.store.withGlobalPullSecrets" (list .Values $pod.imagePullSecrets) }}
+{{- $_ := set $spec "podTemplate" (set $pod "imagePullSecrets" (fromYamlArray .)) }}
+{{- end }}
 apiVersion: kvcluster.io/v1alpha1
 kind: KVCluster
 metadata:
-  name: {{ $name }}
+  name: {{ $name | quote }}
   namespace: {{ .Release.Namespace }}
   labels:
     {{- $labels := dict
@@ -35,4 +43,4 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  {{- toYaml .Values.spec | nindent 2 }}
+  {{- toYaml $spec | nindent 2 }}

@@ -56,6 +56,7 @@ const options: readonly (readonly string[])[] = [
   [`image.digest=${digest}`, `nodeImage.digest=${digest}`, "nodeImage.repository=a/c"],
   ["imagePullSecrets[0].name=a", "logLevel=debug", "priorityClassName=system-cluster-critical"],
   [`watchNamespaces={${namespace}}`],
+  ["watchOwnNamespace=true", "enabled=true", "global.imageRegistry=mirror.example"],
   ["crds.create=false", "rbac.aggregateToUserRoles=false"],
   ["rbac.create=false", "serviceAccount.create=false", "serviceAccount.name=default"],
   ["serviceAccount.name=ours", "serviceAccount.annotations.a=b"],
@@ -81,7 +82,7 @@ test("each value of the operator's chart is tested with a non-default setting", 
   const known = [...valuesOf(schema, defaults)].map(({ path }) => path);
   const tried = [...options.flat(), ...monitoringOptions];
   const isTried = (path: string): boolean => tried.some((value) => value.startsWith(path));
-  const missed = known.filter((path) => path !== "global" && !isTried(path));
+  const missed = known.filter((path) => !isTried(path));
   assert.deepEqual(missed, []);
 });
 

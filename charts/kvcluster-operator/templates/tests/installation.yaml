@@ -18,9 +18,9 @@ spec:
   serviceAccountName: {{ include "kvcluster-operator.serviceAccountName" . }}
   automountServiceAccountToken: true
   enableServiceLinks: false
-  {{- with .Values.imagePullSecrets }}
+  {{- with include "kvcluster-operator.withGlobalPullSecrets" (list .Values .Values.imagePullSecrets) }}
   imagePullSecrets:
-    {{- toYaml . | nindent 4 }}
+    {{- . | nindent 4 }}
   {{- end }}
   {{- with .Values.nodeSelector }}
   nodeSelector:
@@ -48,7 +48,7 @@ spec:
         - name: OPERATOR_URL
           value: http://{{ include "kvcluster-operator.fullname" . }}.{{ .Release.Namespace }}.svc:8080
         - name: WATCH_NAMESPACES
-          value: {{ uniq .Values.watchNamespaces | join "," | quote }}
+          value: {{ include "kvcluster-operator.watchNamespaces" . | quote }}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
