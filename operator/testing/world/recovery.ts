@@ -78,9 +78,10 @@ export class SimRecovery {
   }
 
   skip(skipMembers: readonly string[], skipArchive = false): void {
-    const { spec, ...restore } = this.get();
+    const { spec, metadata, ...restore } = this.get();
     const salvage = { ...spec.salvage, skipMembers, skipArchive };
-    this.#save({ ...restore, spec: { ...spec, salvage } });
+    const edited = { ...metadata, generation: metadata.generation + 1 };
+    this.#save({ ...restore, metadata: edited, spec: { ...spec, salvage } });
   }
 
   /** Deletes the KVRestores and, as the garbage collector does, the objects that they own. */

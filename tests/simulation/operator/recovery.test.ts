@@ -95,6 +95,18 @@ test("recovery from a lost quorum builds a new cluster from the surviving member
   assert.deepEqual(world.recovery.pods, []);
 });
 
+test("an edit of a finished KVRestore is observed, and doesn't run it again", async () => {
+  const stage = await install();
+  const { recovery } = stage.world;
+  recovery.request();
+  await stage.pass();
+  await lose(stage, 0, 1);
+  recovery.skip(["demo-0"]);
+  await stage.pass();
+  assert.equal(stateOf(stage.world), "Failed QuorumAvailable");
+  assert.equal(recovery.get().status?.observedGeneration, 2);
+});
+
 test("killing the operator around any write doesn't change the result of a recovery", async () => {
   const { stage, from } = await loseTwoAndRecover();
   const wanted = endState(stage.world);

@@ -30,7 +30,7 @@ interface Verdict {
 }
 
 /**
- * Plans status updates for unfinished KVRestores, and lets at most one of them start.
+ * Plans status updates for KVRestores, and lets at most one of them start.
  * @param restores oldest first
  */
 export function planRequests(facts: Facts, restores: readonly KVRestore[]): readonly KubeAction[] {
@@ -39,16 +39,28 @@ export function planRequests(facts: Facts, restores: readonly KVRestore[]): read
   const actions: KubeAction[] = [];
   let running = facts.recovery?.request ?? null;
   for (const request of restores) {
-    const { phase } = request.status ?? {};
-    if (phase === "Succeeded" || phase === "Failed") continue;
-    const verdict = judge(facts, request, running);
-    if (verdict.reason === "Stopping") running = request;
-    const status = toStatus(request, verdict, facts.now);
+    let status = finalStatusOf(request);
+    if (status === null) {
+      const verdict = judge(facts, request, running);
+      if (verdict.reason === "Stopping") running = request;
+      status = toStatus(request, verdict, facts.now);
+    }
     if (canonicalJson(status) === canonicalJson(request.status ?? {})) continue;
     const { name, resourceVersion } = request.metadata;
     actions.push({ type: "writeRestoreStatus", name, resourceVersion, status });
   }
   return actions;
+}
+
+/**
+ * Returns the status of a finished KVRestore, or null if it's unfinished. An edit changes only its
+ * `observedGeneration`, which deployment tools would otherwise wait for forever.
+ */
+function finalStatusOf({ metadata, status }: KVRestore): KVRestoreStatus | null {
+  if (status?.phase !== "Succeeded" && status?.phase !== "Failed") return null;
+  const observedGeneration = metadata.generation;
+  const conditions = status.conditions?.map((one) => ({ ...one, observedGeneration }));
+  return { ...status, observedGeneration, ...(conditions && { conditions }) };
 }
 
 function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Verdict {
