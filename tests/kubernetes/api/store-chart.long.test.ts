@@ -31,6 +31,17 @@ for (const [i, helm] of helms.entries()) {
     assert.equal(await readReplicas(), "3");
   });
 
+  test(`an upgrade with ${helm} and --reset-then-reuse-values removes a field that is set to null`, async () => {
+    const at = [`removal-${i}`, "-n", server().namespace];
+    const upgrade = (...flags: readonly string[]): Promise<string> =>
+      mustRun(helm, ["upgrade", "--install", ...at, clusterChart, ...flags]);
+    await upgrade("--set", "spec.paused=true,spec.image=node:1");
+    await upgrade("--reuse-values", "--set", "spec.replicas=5");
+    await upgrade("--reset-then-reuse-values", "--set", "spec.image=null");
+    const { spec } = JSON.parse(await kubectl(["get", "kvc", ...at, "-o", "json"]));
+    assert.deepEqual([spec.image, spec.replicas, spec.paused], [undefined, 5, true]);
+  });
+
   test(`the Helm binary ${helm} installs a sharded store, but rejects values that define a single shard of one`, async () => {
     const upgrade = (values: string): Promise<string> =>
       mustRun(helm, [
