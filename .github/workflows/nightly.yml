@@ -55,7 +55,7 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           test-tools: "true"
-      - if: matrix.suite == 'large-kubernetes' || matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients' || matrix.suite == 'ecosystem'
+      - if: matrix.suite == 'large-kubernetes' || matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients' || matrix.suite == 'ecosystem' || matrix.suite == 'operator'
         uses: actions/setup-go@v6
         with:
           go-version: stable

@@ -36,6 +36,7 @@ const groups: readonly Group[] = [
       "operations/tls.md",
       "operations/proxies.md",
       "operations/customize.md",
+      "operations/subchart.md",
       "operations/volumes.md",
       "operations/recreate.md",
       "operations/backup.md",

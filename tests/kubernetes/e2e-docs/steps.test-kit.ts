@@ -270,6 +270,10 @@ export const steps: Readonly<Record<string, Step>> = {
   "run-backup-job": runBackupJob,
   "adopt-with-helm": adoptWithHelm,
   "add-key-service": addKeyService,
+  "create-argo-cd-config": async ({ stage, terminal, workspace }) => {
+    workspace.placeholders.set("-n argocd", `-n ${stage.namespace}`);
+    await terminal.run("kubectl create configmap argocd-cm");
+  },
   "add-monitoring": addMonitoring,
   "audit-to-stdout": (context) => changeSpec(context, { settings: { audit: { file: "-" } } }),
   "delete-secret": shellStep((name) => `kubectl delete secret ${name}`),

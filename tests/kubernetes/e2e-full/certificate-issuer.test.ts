@@ -4,14 +4,17 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fetchModule } from "../../conformance/go-tests.ts";
+import { buildProgram } from "../../go-program.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 import { underLoad } from "../harness/under-load.test-kit.ts";
-import { buildProgram } from "./go-program.test-kit.ts";
 import { areRenewed } from "./renewals.test-kit.ts";
 
 const MODULE = "github.com/cert-manager/cert-manager";
 const VERSION = "v1.21.3";
-const controllers = buildProgram("cert-manager", `${MODULE} ${VERSION}`);
+const controllers = buildProgram(
+  new URL("cert-manager.go", import.meta.url),
+  `${MODULE} ${VERSION}`,
+);
 const stage = setStage("cert-manager");
 
 test("cert-manager issues and replaces the certificate without a failed request", {

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { KmsPlugin } from "../../../node/src/crypto/index.ts";
 import { wrapKeyRing } from "../../../node/src/crypto/wrap-key-ring.ts";
+import { buildProgram } from "../../go-program.test-kit.ts";
 import { DEADLINE, onCluster } from "../../integration/harness/cluster.test-kit.ts";
 import { writeSecretly } from "../../integration/harness/key-ring.test-kit.ts";
 import { eventually } from "../../integration/harness/polling.test-kit.ts";
-import { buildProgram } from "./go-program.test-kit.ts";
 
-const plugin = buildProgram("kms-plugin", "k8s.io/kms v0.37.2");
+const plugin = buildProgram(new URL("kms-plugin.go", import.meta.url), "k8s.io/kms v0.37.2");
 
 test(
   "a node reads its values with a key ring that a KMS plugin has encrypted",

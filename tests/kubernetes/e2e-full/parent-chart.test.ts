@@ -20,7 +20,7 @@ test("one helm install --wait of a parent chart gives its pod a store with etcd'
     ...operator.imageFlags.map((flag) => (flag === "--set" ? flag : `storeOperator.${flag}`)),
     ...["--set", `storeOperator.enabled=true,image=${images.client},etcd.spec.storage.size=1Gi`],
   ];
-  await operator.noteDefinition();
+  if (await operator.noteDefinition()) values.push("--skip-crds");
   try {
     await helm("install", "shop", chart, ...values);
     const ready = "jsonpath={.status.conditions[?(@.type=='Ready')].status}";

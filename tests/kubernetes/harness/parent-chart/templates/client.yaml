@@ -16,7 +16,7 @@ spec:
       command: [sh, -c]
       args:
         - |
-          call() { curl --silent --show-error --fail --max-time 5 -H "Authorization: $token" "$ETCD_URL/v3/$1" -d "$2"; }
+          call() { curl --silent --show-error --fail --max-time 5 -w '\n' -H "Authorization: $token" "$ETCD_URL/v3/$1" -d "$2"; }
           until
             token=$(call auth/authenticate "{\"name\":\"$username\",\"password\":\"$password\"}" | sed 's/.*"token":"\([^"]*\)".*/\1/') &&
             call kv/put '{"key":"L2dhdGV3YXkvYQ==","value":"Ymx1ZQ=="}' &&
