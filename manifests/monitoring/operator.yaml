@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 2655e84693b6f637ae517085b82eea8a
+# chart fa10613009d3d7badd8ac1783371435a
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

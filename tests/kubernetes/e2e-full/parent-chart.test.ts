@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mustRun } from "../harness/kube.test-kit.ts";
 import { assembleParentChart } from "../harness/parent-chart.test-kit.ts";
+import { onePerZone } from "../harness/placement.test-kit.ts";
 import { setStage } from "../harness/stage.test-kit.ts";
 
 const stage = setStage("parent-chart", { withOperator: false });
@@ -19,6 +20,7 @@ test("one helm install --wait of a parent chart gives its pod a store with etcd'
   const values = [
     ...operator.imageFlags.map((flag) => (flag === "--set" ? flag : `storeOperator.${flag}`)),
     ...["--set", `storeOperator.enabled=true,image=${images.client},etcd.spec.storage.size=1Gi`],
+    ...["--set-json", `etcd.spec.podTemplate=${JSON.stringify(onePerZone("shop-etcd"))}`],
   ];
   if (await operator.noteDefinition()) values.push("--skip-crds");
   try {
