@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart fa10613009d3d7badd8ac1783371435a
+# chart 4651bdebf4903f8392ac759d29b7d022
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
