@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 3cb16cafae468942ac5fcf1affedc6e1
+# chart 4651bdebf4903f8392ac759d29b7d022
 ---
 apiVersion: v1
 kind: Namespace

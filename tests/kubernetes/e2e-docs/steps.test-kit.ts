@@ -267,6 +267,10 @@ export const steps: Readonly<Record<string, Step>> = {
   "run-backup-job": runBackupJob,
   "adopt-with-helm": adoptWithHelm,
   "add-key-service": addKeyService,
+  "create-argo-cd-config": async ({ stage, terminal, workspace }) => {
+    workspace.placeholders.set("-n argocd", `-n ${stage.namespace}`);
+    await terminal.run("kubectl create configmap argocd-cm");
+  },
   "await-monitoring": awaitMonitoring,
   "allow-shared-zones": async (context) => {
     await context.stage.store("store").allowSharedZones();
