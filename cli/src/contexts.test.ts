@@ -26,6 +26,16 @@ async function makeWorld() {
   return { seen, node, home, run, path: join(home, ".config/kvcluster/config.json") };
 }
 
+test("the local cluster is at the port that make run has recorded, and always on this machine", async () => {
+  const { seen, node, home, run } = await makeWorld();
+  const env = { KV_DATA: home, KV_TOKEN: "local" };
+  writeFileSync(join(home, "port"), `${new URL(node.url).port}\n`);
+  await run("get k", env);
+  assert.deepEqual(seen, ["Bearer local"]);
+  writeFileSync(join(home, "port"), "1@elsewhere.test");
+  assert.match((await run("context show", env)).out, /127\.0\.0\.1:6500$/m);
+});
+
 test("a context provides endpoints and credentials, and stores no token", async () => {
   const { seen, home, run, path } = await makeWorld();
   await run("context use prod");

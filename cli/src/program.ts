@@ -33,7 +33,7 @@ import { version } from "./installed.ts";
 import { addLoginCommands } from "./login/command.ts";
 import { groupCommands } from "./overview.ts";
 import { outputFormats } from "./session.ts";
-import { DEFAULT_ENDPOINTS, settingsHelp } from "./settings.ts";
+import { localEndpoint, settingsHelp } from "./settings.ts";
 import {
   addCompletionCommand,
   COMPLETION_REQUEST,
@@ -161,7 +161,7 @@ export async function runProgram(
     // `--help` and `--version` end with a parser error whose exit code is 0.
     if (isParserError && error.exitCode === 0) return exitCodes.ok;
     const exitCode = isParserError ? exitCodes.usage : exitCodeOf(error);
-    const message = describe(error);
+    const message = describe(error, streams.env);
     const code = error instanceof KVClientError || error instanceof ToolError ? error.code : null;
     if (isJson) {
       await write(streams.stderr, `${JSON.stringify({ error: message, code, exitCode })}\n`);
@@ -197,13 +197,13 @@ function assertUtf8(args: readonly string[]): void {
   );
 }
 
-function describe(error: unknown): string {
+function describe(error: unknown, env: NodeJS.ProcessEnv): string {
   if (!(error instanceof Error)) return String(error);
   if (!(error instanceof KVClientError)) return error.message;
   if (error.code === "UNAUTHENTICATED") {
     return `${error.endpoint} needs a token: set KV_TOKEN, or use --token-file or --secret-file`;
   }
-  return [error.message, ...adviceFor(error)].join("\n");
+  return [error.message, ...adviceFor(error, env)].join("\n");
 }
 
 const untrusted: ReadonlySet<unknown> = new Set([
@@ -211,14 +211,17 @@ const untrusted: ReadonlySet<unknown> = new Set([
   ...["SELF_SIGNED_CERT_IN_CHAIN", "DEPTH_ZERO_SELF_SIGNED_CERT"],
 ]);
 
-function adviceFor({ code, endpoint, cause }: KVClientError): readonly string[] {
+function adviceFor(
+  { code, endpoint, cause }: KVClientError,
+  env: NodeJS.ProcessEnv,
+): readonly string[] {
   if (untrusted.has(Object(cause).code)) {
     return ["Pass the CA that issued its certificate with --ca-file."];
   }
   if (Object(cause).code === "UND_ERR_SOCKET" && endpoint?.startsWith("http:") === true) {
     return ["If it uses TLS, its address begins with https://."];
   }
-  return code === "UNREACHABLE" && endpoint?.replace("https:", "http:") === DEFAULT_ENDPOINTS
+  return code === "UNREACHABLE" && endpoint?.replace("https:", "http:") === localEndpoint(env)
     ? ["Start the local cluster with `make run`, or name another one with --endpoints."]
     : [];
 }

@@ -41,14 +41,15 @@ export interface ReachedCluster {
 
 type Environment = Readonly<NodeJS.ProcessEnv>;
 
-export const DEFAULT_ENDPOINTS = "http://127.0.0.1:6500";
+const LOCAL_ORIGIN = "http://127.0.0.1";
+const DEFAULT_PORT = 6500;
 const DEFAULT_USER = "kv";
 
 export const settingsHelp: string = `
 Environment (flags override it, and it overrides the current context):
   KV_CONTEXT       the context to use instead of the current one
   KV_ENDPOINTS     addresses, separated by commas
-                   (default: ${DEFAULT_ENDPOINTS})
+                   (default: the local cluster, at ${LOCAL_ORIGIN}:${DEFAULT_PORT})
   KV_TOKEN         the token itself
   KV_TOKEN_FILE    a file with the token, read again when it changes
                    (default: .data/token of a local cluster, when it exists)
@@ -68,6 +69,14 @@ const LOCAL_ATTEMPTS_MAX = 8;
 /** Returns the data directory that `make run` uses for the local cluster. */
 export function dataDir(env: Environment): string {
   return env["KV_DATA"] ?? ".data";
+}
+
+/** Returns the local cluster's address, with the port that `make run` has recorded. */
+export function localEndpoint(env: Environment): string {
+  const file = join(dataDir(env), "port");
+  // Accept only a number, so that a file in the current directory can't redirect credentials.
+  const port = existsSync(file) ? /^\d{1,5}$/.exec(readFileSync(file, "utf8").trim()) : null;
+  return `${LOCAL_ORIGIN}:${port?.[0] ?? DEFAULT_PORT}`;
 }
 
 const CONNECTION =
@@ -200,7 +209,7 @@ export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreCl
   const isLocalWithTls = endpoints === undefined && existsSync(caFile);
   return {
     // Omit the default endpoint's scheme, so that the TLS settings choose http or https.
-    endpoints: endpoints ?? new URL(DEFAULT_ENDPOINTS).host,
+    endpoints: endpoints ?? localEndpoint(env).replace("http://", ""),
     auth: resolveAuth(flags, env, context),
     limits: {
       ...timeoutOf(flags, env),

@@ -16,7 +16,6 @@ import {
 } from "./archiving.ts";
 import { runBackupTool } from "./backup-tool.ts";
 import type { ClusterDirectory } from "./cluster-directory.ts";
-import { poll } from "./formation.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import { describeNode, SHARDS_MAX, shardDirectory } from "./launch-settings.ts";
 import { shellWord } from "./lost-data.ts";
@@ -29,6 +28,7 @@ import {
   UNFINISHED,
 } from "./recovery.ts";
 import { BEHIND, describeStandby, readPoint } from "./standby-status.ts";
+import { poll } from "./waiting.ts";
 
 const PLAN_FILE = "promotion.json";
 const POLL_MS = 250;

@@ -4,9 +4,9 @@
  */
 import { type BackupStatus, KVClientError, type KVStoreClient } from "@kvcluster/client";
 import { archivingProblemOf, isArchiving, isFlushed, revisionOf } from "@kvcluster/client/health";
-import { poll } from "./formation.ts";
 import { messageOf } from "./launch-error.ts";
 import type { RecoveryParts } from "./recovery.ts";
+import { poll } from "./waiting.ts";
 
 /** Time limit for the final flush: two default upload intervals, plus time for idle shards. */
 const FLUSH_MS_MAX = 12_000;

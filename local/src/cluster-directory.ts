@@ -8,6 +8,7 @@
  *                    the values, recovery key of the archive
  *   policies.yaml    the policies
  *   token            a ready-made token
+ *   port             the balancer's port in the last run, for `kv`
  *   ca.pem           the CA for clients; only while the cluster uses TLS
  *   node-N/          config.yaml, log, pid and data/ of each node
  *   shard-S/node-N/  the same for each shard but 0
@@ -196,6 +197,7 @@ export class ClusterDirectory {
   readonly path: string;
   readonly secrets: SecretFiles;
   readonly tokenFile: string;
+  readonly portFile: string;
   readonly caFile: string;
   /** Messages about repairs that were made while opening the directory. */
   readonly notices: readonly string[];
@@ -209,6 +211,7 @@ export class ClusterDirectory {
     this.path = path;
     this.secrets = secretFilesOf(path);
     this.tokenFile = join(path, "token");
+    this.portFile = join(path, "port");
     this.caFile = this.secrets.ca;
     this.notices = opened.notices;
     this.#lock = opened.lock;

@@ -1,60 +1,15 @@
 /**
  * Forms a cluster of the desired size from the running nodes, one safe membership change at a time.
- * It keeps no state, so it can be interrupted anywhere. It handles the first start, a restart, a
+ * It stores nothing, so it can be interrupted anywhere. It handles the first start, a restart, a
  * wiped data directory and a change in the number of nodes.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Auth, KVClientError, KVStoreClient } from "@kvcluster/client";
 import type { ClusterMember, ClusterStatus, NodePhase } from "@kvcluster/protocol";
-import { LaunchError, messageOf } from "./launch-error.ts";
+import { LaunchError } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
 import { describeLostQuorum, findLostQuorum, type LostQuorum } from "./lost-quorum.ts";
-
-interface PollOptions {
-  readonly everyMs: number;
-  readonly withinMs: number;
-  /** Aborts the polling at once. */
-  readonly signal: AbortSignal;
-}
-
-/** The result of polling for a value: it was found, time ran out, or the wait was aborted. */
-type PollOutcome<T> =
-  | { readonly type: "found"; readonly value: T }
-  | { readonly type: "timedOut" }
-  | { readonly type: "aborted" };
-
-/** Calls `check` until it returns a value other than null, or throws. */
-export async function poll<T>(
-  check: () => Promise<T | null>,
-  options: PollOptions,
-): Promise<PollOutcome<T>> {
-  const deadlineMs = performance.now() + options.withinMs;
-  for (;;) {
-    if (options.signal.aborted) return { type: "aborted" };
-    const value = await check();
-    if (value !== null) return { type: "found", value };
-    if (performance.now() >= deadlineMs) return { type: "timedOut" };
-    await sleep(options.everyMs, undefined, { signal: options.signal }).catch(() => undefined);
-  }
-}
-
-export interface FormationLimits {
-  /** Time limit for a node's first response after it was started. */
-  readonly responseMs: number;
-  /** Time limit until all nodes are ready voters, including elections and catching up. */
-  readonly settleMs: number;
-  readonly pollMs: number;
-  /** Time limit for one admin request. */
-  readonly requestMs: number;
-}
-
-export const defaultFormationLimits: FormationLimits = {
-  responseMs: 30_000,
-  settleMs: 90_000,
-  pollMs: 50,
-  requestMs: 10_000,
-};
+import { keepTrying, Pending, type WaitOptions } from "./waiting.ts";
 
 /** What the code that forms a cluster needs from a node's process: its state and a reset. */
 export interface FormationNode {
@@ -65,7 +20,7 @@ export interface FormationNode {
   startOver(): Promise<void>;
 }
 
-export interface FormationOptions {
+export interface FormationOptions extends WaitOptions {
   /** Returns all running nodes, including former members. */
   readonly running: () => readonly FormationNode[];
   /** IDs of the nodes that should end up as members. */
@@ -76,11 +31,8 @@ export interface FormationOptions {
   readonly onBootstrapped: (clusterId: string) => void;
   /** Returns advice for the user in case no node has data. */
   readonly adviseWithoutData: () => string;
-  readonly print: (line: string) => void;
   /** Whether a node's exit is an error. True during startup; later, such a node is restarted. */
   readonly deadIsFatal: boolean;
-  readonly limits: FormationLimits;
-  readonly signal: AbortSignal;
 }
 
 interface ObservedNode {
@@ -92,30 +44,15 @@ interface ObservedNode {
 }
 
 /** The result of one step in forming the cluster. `settled` means that no work is left. */
-type Step =
-  | { readonly type: "settled" }
-  | { readonly type: "wait"; readonly why: string }
-  | { readonly type: "done" };
+type Step = "settled" | Pending;
 
-function waitFor(why: string): Step {
-  return { type: "wait", why };
-}
-
-const done: Step = { type: "done" };
-
-/** Reasons for a rejected membership change that go away by themselves, such as an election. */
-const transientReasons: ReadonlySet<string> = new Set([
-  "changePending",
-  "leaderNotReady",
-  "notLeader",
-  "learnerLagging",
-  "quorumAtRisk",
-  "transferFailed",
-]);
+const done = new Pending("the membership is changing");
 
 export class Formation {
   readonly #options: FormationOptions;
   #clusterId: string | null;
+  /** The incarnation of each node, by name, that this formation has tried to add. */
+  readonly #admitted = new Map<string, string>();
 
   constructor(options: FormationOptions) {
     this.#options = options;
@@ -124,66 +61,41 @@ export class Formation {
 
   /** Forms the cluster. @throws LaunchError with the reason if it isn't ready in time */
   async settle(): Promise<void> {
-    const { limits, signal } = this.#options;
-    await this.#waitForResponses();
-    let why = "";
-    const outcome = await poll(
-      async () => {
-        const step = await this.#nextStep();
-        if (step.type === "wait") why = step.why;
-        return step.type === "settled" ? step : null;
-      },
-      { everyMs: limits.pollMs, withinMs: limits.settleMs, signal },
-    );
-    if (outcome.type !== "timedOut") return;
-    throw new LaunchError(`the cluster isn't ready after ${limits.settleMs / 1_000} s: ${why}`);
+    await keepTrying(() => this.#observeAll(), this.#options);
+    await keepTrying(() => this.#nextStep(), this.#options);
   }
 
   /**
    * Reports whether a majority of the voters still have their data. It changes nothing.
    * @throws LaunchError if a node doesn't start or respond
    */
-  async hasQuorum(): Promise<boolean> {
-    await this.#waitForResponses();
-    const seen = await this.#observe();
-    if (seen.every(isWithoutData)) return false;
-    return (await this.#findLostQuorum(seen)) === null;
+  hasQuorum(): Promise<boolean> {
+    return keepTrying(async () => {
+      const seen = await this.#observeAll();
+      if (seen instanceof Pending) return seen;
+      return !seen.every(isWithoutData) && (await this.#findLostQuorum(seen)) === null;
+    }, this.#options);
   }
 
-  /** Describes a lost quorum. Returns null if the quorum is intact or the nodes can't be asked. */
+  /** Describes a lost quorum. Returns null if the quorum is intact. */
   async #findLostQuorum(seen: readonly ObservedNode[]): Promise<LostQuorum | null> {
     const withData = seen.filter((one) => !isWithoutData(one));
     const asked = seen
       .filter(isFormed)
       .map(({ process }) => this.#at(process.node, (client) => client.cluster()));
-    try {
-      const names = new Set(withData.map(({ process }) => process.node.name));
-      return findLostQuorum(await Promise.all(asked), names);
-    } catch (error) {
-      if (error instanceof KVClientError) return null;
-      throw error;
-    }
+    const names = new Set(withData.map(({ process }) => process.node.name));
+    return findLostQuorum(await Promise.all(asked), names);
   }
 
-  /** Waits until all nodes respond, ready or not. If one exits first, the error has its log. */
-  async #waitForResponses(): Promise<void> {
-    const { limits, signal } = this.#options;
-    let silent: readonly ObservedNode[] = [];
-    const outcome = await poll(
-      async () => {
-        const dead = this.#options.running().find((process) => !process.isRunning);
-        if (dead !== undefined && this.#options.deadIsFatal)
-          throw dead.explainFailure("did not start");
-        silent = (await this.#observe()).filter(
-          ({ phase }) => phase === null || phase === "starting",
-        );
-        return silent.length === 0 ? true : null;
-      },
-      { everyMs: limits.pollMs, withinMs: limits.responseMs, signal },
-    );
-    const [first] = silent;
-    if (outcome.type !== "timedOut" || first === undefined) return;
-    throw first.process.explainFailure(`does not respond after ${limits.responseMs / 1_000} s`);
+  /** Observes the nodes if all respond, ready or not. If one has exited, the error has its log. */
+  async #observeAll(): Promise<readonly ObservedNode[] | Pending> {
+    const dead = this.#options.running().find((process) => !process.isRunning);
+    if (dead !== undefined && this.#options.deadIsFatal) throw dead.explainFailure("did not start");
+    const seen = await this.#observe();
+    const silent = seen.find(({ phase }) => phase === null || phase === "starting");
+    if (silent === undefined) return seen;
+    const { name, logFile } = silent.process.node;
+    return new Pending(`${name} doesn't respond yet. Its log is ${logFile}`);
   }
 
   async #observe(): Promise<readonly ObservedNode[]> {
@@ -212,22 +124,17 @@ export class Formation {
     const formed = seen.filter(isFormed);
     if (formed.length === 0) return await this.#begin(seen);
     const serving = formed.find(({ isReady }) => isReady);
-    if (serving === undefined) return waitFor(`no leader yet (${reasonsOf(formed)})`);
-    try {
-      const cluster = await this.#at(serving.process.node, (client) => client.cluster());
-      this.#rememberCluster(cluster.clusterId);
-      return await this.#change(seen, serving.process.node, cluster);
-    } catch (error) {
-      if (isTransient(error)) return waitFor(messageOf(error));
-      throw error;
-    }
+    if (serving === undefined) return new Pending(`no leader yet (${reasonsOf(formed)})`);
+    const cluster = await this.#at(serving.process.node, (client) => client.cluster());
+    this.#rememberCluster(cluster.clusterId);
+    return await this.#change(seen, serving.process.node, cluster);
   }
 
   /** Handles the case that no node is a member: the first start, or all data was wiped. */
   async #begin(seen: readonly ObservedNode[]): Promise<Step> {
     const [first] = seen.filter(({ process }) => this.#options.wanted.has(process.node.id));
-    if (first === undefined || first.phase !== "blank") return waitFor("nodes are starting");
-    if (seen.some(({ phase }) => phase !== "blank")) return waitFor("nodes are starting");
+    if (first === undefined || first.phase !== "blank") return new Pending("nodes are starting");
+    if (seen.some(({ phase }) => phase !== "blank")) return new Pending("nodes are starting");
     if (this.#clusterId !== null) {
       const { shard } = first.process.node;
       throw new LaunchError(
@@ -285,8 +192,12 @@ export class Formation {
 
   /** Adds an empty node as a learner, after removing any old member that has the same name. */
   async #admit(node: LocalNode, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
+    const { incarnation, featureVersionSupported } = await this.#at(node, (client) =>
+      client.status(),
+    );
     const old = cluster.members.find(({ name }) => name === node.name);
-    if (old !== undefined) {
+    // After a timeout, the member may be this very node. Adding it again returns the same ID.
+    if (old !== undefined && this.#admitted.get(node.name) !== incarnation) {
       this.#options.print(
         `${node.name} (member ${old.id}) has lost its data: removing the member, ` +
           "then adding the node as a new one",
@@ -295,9 +206,7 @@ export class Formation {
       return done;
     }
     const { name, peerAddress, clientAddress } = node;
-    const { incarnation, featureVersionSupported } = await this.#at(node, (client) =>
-      client.status(),
-    );
+    this.#admitted.set(name, incarnation);
     const body = { incarnation, featureVersionSupported, name, peerAddress, clientAddress };
     const added = await this.#at(via, (client) => client.admin.addMember(body));
     const { clusterId, nodeId, members } = added;
@@ -339,10 +248,10 @@ export class Formation {
 
   #judgeMembers(seen: readonly ObservedNode[], cluster: ClusterStatus): Step {
     const learner = cluster.members.find(({ role }) => role === "learner");
-    if (learner !== undefined) return waitFor(`${learner.name} is still catching up`);
+    if (learner !== undefined) return new Pending(`${learner.name} is still catching up`);
     const waiting = seen.filter(isWanted(this.#options.wanted)).filter(({ isReady }) => !isReady);
-    if (waiting.length > 0) return waitFor(reasonsOf(waiting));
-    return { type: "settled" };
+    if (waiting.length > 0) return new Pending(reasonsOf(waiting));
+    return "settled";
   }
 
   async #at<T>(node: LocalNode, task: (client: KVStoreClient) => Promise<T>): Promise<T> {
@@ -386,12 +295,4 @@ function reasonsOf(seen: readonly ObservedNode[]): string {
   return seen
     .map(({ process, reasons }) => `${process.node.name}: ${reasons.join(", ") || "not ready"}`)
     .join("; ");
-}
-
-/** Whether a membership change should be retried after this error. */
-export function isTransient(error: unknown): boolean {
-  if (!(error instanceof KVClientError)) return false;
-  if (error.code === "CHANGE_REJECTED") return transientReasons.has(error.problem?.reason ?? "");
-  // Retry an unknown outcome too: the next status check shows whether the change was made.
-  return error.retryable || error.code === "OUTCOME_UNKNOWN";
 }

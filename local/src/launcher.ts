@@ -14,7 +14,7 @@ import { EtcdRelay } from "./balancer/etcd-relay.ts";
 import { renewPeerCertificates, startTls, stopTls } from "./certificates.ts";
 import { type ClusterDirectory, openClusterDirectory } from "./cluster-directory.ts";
 import { ConsoleSignIn } from "./console-sign-in.ts";
-import { defaultFormationLimits, Formation, type FormationNode } from "./formation.ts";
+import { Formation, type FormationNode } from "./formation.ts";
 import { LaunchError, messageOf, systemCodeOf } from "./launch-error.ts";
 import {
   describeNode,
@@ -32,6 +32,7 @@ import { finishRecovery, type RecoveryParts, recover, restoreShards } from "./re
 import { describeRolledBack, Resharding } from "./resharding.ts";
 import { countShards, restoreNode } from "./restore-node.ts";
 import type { LiveNode } from "./screen.ts";
+import { keepTrying, type WaitLimits, type WaitOptions } from "./waiting.ts";
 
 const TOKEN_TTL_SECONDS = 7 * 24 * 3_600;
 const TOKEN_RENEW_MS = 24 * 3_600 * 1_000;
@@ -42,6 +43,7 @@ const CONSOLE_TOKEN_TTL_SECONDS = 12 * 3_600;
 export interface LauncherOptions {
   readonly settings: LaunchSettings;
   readonly env: NodeJS.ProcessEnv;
+  readonly limits: WaitLimits;
   readonly print: (line: string) => void;
 }
 
@@ -67,7 +69,8 @@ export class Launcher {
   #certificate: CertificatePair | null = null;
   #tokenTimer: NodeJS.Timeout | null = null;
   #starting: Promise<void> = Promise.resolve();
-  #forming: Promise<void> = Promise.resolve();
+  /** The latest membership check of each shard. One shard's checks run one at a time. */
+  readonly #forming = new Map<number, Promise<void>>();
 
   constructor(options: LauncherOptions) {
     this.#options = options;
@@ -191,11 +194,11 @@ export class Launcher {
 
   /** Starts the shards after shard 0 and the balancer, and rebalances data between shards. */
   async #startShards(directory: ClusterDirectory): Promise<void> {
-    const { settings, print } = this.#options;
+    const { settings } = this.#options;
     const { known } = this.#shards;
     const endpoints = describeNode(settings, 1).clientAddress;
-    const client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
-    const resharding = new Resharding({ client, print, signal: this.#stopping.signal });
+    const client = this.#connect(endpoints);
+    const resharding = new Resharding({ ...this.#waitOptions, client });
     try {
       const { shards } = await resharding.status();
       if (shards.length > known) {
@@ -238,7 +241,7 @@ export class Launcher {
 
   /** Stops and deletes a shard, which must already be out of the shard map. */
   async #dropShard(shard: number): Promise<void> {
-    await this.#forming;
+    await this.#forming.get(shard);
     const processes = this.#processesOf(shard);
     await Promise.all(processes.map((process) => process.stop()));
     for (const { node } of processes) this.#processes.delete(node.name);
@@ -256,21 +259,30 @@ export class Launcher {
     });
   }
 
-  /** Returns a sentence that summarizes the store's contents. */
+  /** Returns a sentence that summarizes the store's contents, once the balancer serves. */
   async describeData(): Promise<string> {
-    const auth = { tokenFile: this.tokenFile };
-    const client = new KVStoreClient({ endpoints: this.address, auth });
-    try {
+    await using client = this.#connect(this.address);
+    const { signal } = this.#stopping;
+    const describe = async (): Promise<string> => {
       if (this.#isSharded) {
         // For a sharded store, show estimated key counts, because an exact count is slow.
-        const counts = (await client.admin.shards()).shards.map(({ keys }) => keys);
+        const counts = (await client.admin.shards({ signal })).shards.map(({ keys }) => keys);
         return `Estimated keys per shard: ${counts.join(", ")}`;
       }
-      const { keys, revision } = await client.status();
+      const { keys, revision } = await client.status({ signal });
       return revision <= 1 ? "The store is empty" : `Found ${keys} keys at revision ${revision}`;
-    } finally {
-      await client.close();
-    }
+    };
+    return await keepTrying(describe, this.#waitOptions);
+  }
+
+  #connect(endpoints: string | readonly string[]): KVStoreClient {
+    const limits = { timeoutMs: this.#options.limits.requestMs };
+    return new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile }, limits });
+  }
+
+  get #waitOptions(): WaitOptions {
+    const { limits, print } = this.#options;
+    return { limits, print, signal: this.#stopping.signal };
   }
 
   /** Stops accepting requests, stops every node and unlocks the directory. Never throws. */
@@ -278,7 +290,7 @@ export class Launcher {
     this.#stopping.abort();
     if (this.#tokenTimer !== null) clearInterval(this.#tokenTimer);
     // Wait for a startup in progress to end. Ignore its error, which the caller of `start` gets.
-    await Promise.allSettled([this.#starting, this.#forming]);
+    await Promise.allSettled([this.#starting, ...this.#forming.values()]);
     await Promise.all([this.#balancer?.close(), this.#relay?.close()]);
     await this.#archiveWatch?.finish();
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));
@@ -290,7 +302,7 @@ export class Launcher {
     const directory = this.#openDirectory;
     if (directory.record.archive === null) return;
     const endpoints = this.#processesOf(0).map(({ node }) => node.clientAddress);
-    const client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
+    const client = this.#connect(endpoints);
     this.#archiveWatch = new ArchiveWatch({ ...this.#recoveryParts, client });
   }
 
@@ -343,8 +355,8 @@ export class Launcher {
     if (!this.#isSharded) return false;
     const { print } = this.#options;
     const endpoints = this.#processesOf(0).map(({ node }) => node.clientAddress);
-    await using client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
-    const resharding = new Resharding({ client, print, signal: this.#stopping.signal });
+    await using client = this.#connect(endpoints);
+    const resharding = new Resharding({ ...this.#waitOptions, client });
     const shards = await resharding.findRolledBack();
     for (const shard of shards) print(`Shard ${shard} has lost committed writes`);
     return shards.length > 0;
@@ -414,7 +426,8 @@ export class Launcher {
   /** Rechecks the membership after a node restarts, and re-adds the node if it lost its data. */
   #formAgain({ name, shard }: LocalNode): void {
     const diedAtMs = this.#processes.get(name)?.diedAtMs ?? performance.now();
-    this.#forming = this.#forming.then(async () => {
+    const earlier = this.#forming.get(shard ?? 0) ?? Promise.resolve();
+    const forming = earlier.then(async () => {
       if (this.#stopping.signal.aborted) return;
       try {
         await this.#formation(shard ?? 0, { deadIsFatal: false }).settle();
@@ -422,9 +435,10 @@ export class Launcher {
         if (!this.#stopping.signal.aborted)
           this.#options.print(`${name} is back after ${seconds} s`);
       } catch (error) {
-        this.#options.print(messageOf(error));
+        if (!this.#stopping.signal.aborted) this.#options.print(messageOf(error));
       }
     });
+    this.#forming.set(shard ?? 0, forming);
   }
 
   #formation(shard: number, { deadIsFatal }: { deadIsFatal: boolean }): Formation {
@@ -439,10 +453,8 @@ export class Launcher {
         else this.#clusterIds.set(shard, clusterId);
       },
       adviseWithoutData: () => this.#adviseWithoutData(),
-      print: this.#options.print,
       deadIsFatal,
-      limits: defaultFormationLimits,
-      signal: this.#stopping.signal,
+      ...this.#waitOptions,
     });
   }
 
@@ -492,6 +504,7 @@ export class Launcher {
       throw new LaunchError(`port ${settings.balancerPort}, the balancer's port, is in use`);
     }
     this.#balancer = balancer;
+    writePrivateFile(this.#openDirectory.portFile, `${settings.balancerPort}\n`);
     this.#watchArchive();
     this.#relay = new EtcdRelay({
       host: LOCAL_HOST,

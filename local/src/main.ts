@@ -1,6 +1,8 @@
 /**
  * `make run`: starts the local cluster, shows how to use it, and runs until it gets a signal.
  */
+
+import { KVClientError } from "@kvcluster/client";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import {
   type LaunchSettings,
@@ -18,6 +20,7 @@ import {
   LiveScreen,
   renderLiveStatus,
 } from "./screen.ts";
+import { defaultWaitLimits } from "./waiting.ts";
 
 const REFRESH_MS = 1_000;
 
@@ -50,7 +53,9 @@ function waitForStop(): Promise<StopReason> {
 }
 
 function describe(error: unknown): string {
-  if (error instanceof LaunchError) return error.message;
+  // A stack trace helps only with a bug, not with a failed request or a full disk.
+  if (error instanceof LaunchError || error instanceof KVClientError) return error.message;
+  if (error instanceof Error && "syscall" in error) return error.message;
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }
 
@@ -97,7 +102,7 @@ async function main(): Promise<number> {
   let exitCode = 0;
   try {
     const settings = readLaunchSettings(process.env, process.cwd());
-    launcher = new Launcher({ settings, env: process.env, print });
+    launcher = new Launcher({ settings, env: process.env, limits: defaultWaitLimits, print });
     print(`Starting the local cluster in ${settings.dataDir}`);
     const started = startAndShow(launcher, settings);
     const early = await Promise.race([started.then(() => null), stopped]);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
 import type { ShardingRequest } from "@kvcluster/protocol";
 import { Resharding } from "./resharding.ts";
+import { defaultWaitLimits } from "./waiting.ts";
 
 function statusOf(version: number, ...phases: readonly string[]) {
   const shards = phases.map((phase, number) => ({ number, phase, available: true }));
@@ -19,7 +20,8 @@ function withResponses(responses: object[]) {
   };
   const client = { admin: { shards, configureShards }, status: shards } as unknown as KVStoreClient;
   const { signal } = new AbortController();
-  return { declared, resharding: new Resharding({ client, print: () => undefined, signal }) };
+  const options = { client, limits: defaultWaitLimits, print: () => undefined, signal };
+  return { declared, resharding: new Resharding(options) };
 }
 
 const SHARDED = statusOf(5, "active", "active");

@@ -4,20 +4,22 @@
  */
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
 import type { ShardAddress, ShardsResponse } from "@kvcluster/protocol";
-import { defaultFormationLimits, isTransient, poll } from "./formation.ts";
 import { LaunchError } from "./launch-error.ts";
+import { keepTrying, Pending, poll, type WaitOptions } from "./waiting.ts";
 
 /** How long a shard is kept after its keys have moved away, so watches get its last events. */
 const RETAIN_MS = 2_000;
 const POLL_MS = 200;
 /** If changing the shard count makes no progress for this long, a hint is printed. */
 const STALL_MS = 60_000;
+/** How long the start waits to learn whether a lagging shard was rolled back. */
+const ROLLED_BACK_MS = 30_000;
+/** How often a request is tried after SHARDING_CONFLICT, which a restarting node can cause. */
+const CONFLICTS_MAX = 150;
 
-export interface ReshardingOptions {
+export interface ReshardingOptions extends WaitOptions {
   /** A client of just one node of shard 0, so that the shard map's version never decreases. */
   readonly client: KVStoreClient;
-  readonly print: (line: string) => void;
-  readonly signal: AbortSignal;
 }
 
 /** Changes the number of shards. Every method throws LaunchError on failure or interruption. */
@@ -51,8 +53,7 @@ export class Resharding {
       return shards.every(({ rolledBack, revision }) => rolledBack || revision >= wanted) || null;
     };
     const { signal } = this.#parts;
-    const withinMs = defaultFormationLimits.responseMs;
-    const { type } = await poll(check, { everyMs: POLL_MS, withinMs, signal });
+    const { type } = await poll(check, { everyMs: POLL_MS, withinMs: ROLLED_BACK_MS, signal });
     if (type === "aborted") throw new LaunchError("interrupted");
     return found;
   }
@@ -103,20 +104,16 @@ export class Resharding {
     if (type !== "found") throw new LaunchError("interrupted");
   }
 
-  async #retry<T extends object>(call: () => Promise<T>): Promise<T> {
-    const { signal } = this.#parts;
-    let problem = "";
-    const tolerate = (error: unknown): null => {
-      if (!(error instanceof KVClientError)) throw error;
-      problem = `the shards can't be set up: ${error.message}`;
-      // SHARDING_CONFLICT is retried like a transient error, since a restarting node can cause it.
-      if (signal.aborted || isTransient(error) || error.code === "SHARDING_CONFLICT") return null;
-      throw new LaunchError(problem, { cause: error });
+  #retry<T>(call: () => Promise<T>): Promise<T> {
+    let conflicts = 0;
+    const tolerate = (error: unknown): Pending => {
+      if (!(error instanceof KVClientError) || error.code !== "SHARDING_CONFLICT") throw error;
+      conflicts += 1;
+      if (conflicts < CONFLICTS_MAX) return new Pending(error.message);
+      throw new LaunchError(`the shards can't be set up: ${error.message}`, { cause: error });
     };
-    const options = { everyMs: POLL_MS, withinMs: defaultFormationLimits.responseMs, signal };
-    const outcome = await poll(() => call().catch(tolerate), options);
-    if (outcome.type === "found") return outcome.value;
-    throw new LaunchError(signal.aborted ? "interrupted" : problem);
+    const limits = { ...this.#parts.limits, pollMs: POLL_MS };
+    return keepTrying<T>(() => call().catch(tolerate), { ...this.#parts, limits });
   }
 }
 

@@ -6,6 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { headers } from "@kvcluster/protocol";
 import { request as httpRequest } from "undici";
+import { messageOf } from "./launch-error.ts";
 
 export interface SampleOptions {
   readonly address: string;
@@ -96,8 +97,13 @@ function summary(status: number, body: string): string {
 /** Runs the sample operations. @returns the number of unexpected responses */
 export async function runSamples(options: SampleOptions): Promise<number> {
   const run = new SampleRun(options);
-  await runSingleKeys(run);
-  await runManyKeys(run);
+  try {
+    await runSingleKeys(run);
+    await runManyKeys(run);
+  } catch (error) {
+    // The samples only illustrate the API, so a request that times out mustn't stop the cluster.
+    options.print(`Skipping the remaining samples, as one got no response: ${messageOf(error)}`);
+  }
   return run.unexpected;
 }
 

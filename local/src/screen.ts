@@ -118,12 +118,12 @@ export function displayPath(cwd: string, path: string): string {
 
 export type Found = Omit<ScreenParts, "token" | "nodes">;
 
-/** Reports whether `kv` finds the cluster by itself, as it does with the default settings. */
-function isFound({ balancer, tokenFile, cwd }: Found): boolean {
-  return balancer.endsWith("://127.0.0.1:6500") && displayPath(cwd, tokenFile) === ".data/token";
+/** Reports whether `kv` finds the cluster by itself, as it does in the default directory. */
+function isFound({ tokenFile, cwd }: Found): boolean {
+  return displayPath(cwd, tokenFile) === ".data/token";
 }
 
-/** Returns the shell line that lets `kv` find the cluster, or none with the default settings. */
+/** Returns the shell line that lets `kv` find the cluster, or none for the default directory. */
 export function exportLine(parts: Found): readonly string[] {
   if (isFound(parts)) return [];
   const { balancer, caFile, tokenFile, cwd } = parts;

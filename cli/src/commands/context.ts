@@ -11,7 +11,7 @@ import {
 } from "../contexts.ts";
 import { UsageError } from "../exit-codes.ts";
 import { actionOf, type Session } from "../session.ts";
-import { clientOptions, currentContext, DEFAULT_ENDPOINTS } from "../settings.ts";
+import { clientOptions, currentContext, localEndpoint } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 
 const NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
@@ -46,7 +46,7 @@ async function add(session: Session, [name = ""]: readonly string[]): Promise<vo
 async function use(session: Session, [name = ""]: readonly string[]): Promise<void> {
   const { env } = session.streams;
   const file = readContexts(env);
-  const { endpoints = DEFAULT_ENDPOINTS } = findContext(file, name);
+  const { endpoints = localEndpoint(env) } = findContext(file, name);
   writeContexts(env, { ...file, current: name === LOCAL_CONTEXT ? null : name });
   await session.print({ name, endpoints }, `switched to the context ${name}: ${endpoints}`);
   const isOverridden = env["KV_ENDPOINTS"] !== undefined || env["KV_CONTEXT"] !== undefined;
@@ -59,11 +59,13 @@ async function list(session: Session): Promise<void> {
   const { contexts } = readContexts(env);
   const current = currentContext(session.flags, env);
   const all = [[LOCAL_CONTEXT, {}] as const, ...Object.entries(contexts)];
-  const rows = all.map(([name, { endpoints = DEFAULT_ENDPOINTS }]: readonly [string, Context]) => ({
-    name,
-    endpoints,
-    current: name === current,
-  }));
+  const rows = all.map(
+    ([name, { endpoints = localEndpoint(env) }]: readonly [string, Context]) => ({
+      name,
+      endpoints,
+      current: name === current,
+    }),
+  );
   if (session.wantsDocuments) return await session.printDocument(rows);
   await session.printTable([
     ["CURRENT", "NAME", "ENDPOINTS"],
@@ -77,7 +79,7 @@ async function show(session: Session, [given]: readonly string[]): Promise<void>
   if (name === null) {
     throw new UsageError("no context is in use, because --endpoints or KV_ENDPOINTS is set");
   }
-  const context = { endpoints: DEFAULT_ENDPOINTS, ...findContext(readContexts(env), name) };
+  const context = { endpoints: localEndpoint(env), ...findContext(readContexts(env), name) };
   if (session.wantsDocuments) return await session.printDocument({ name, ...context });
   await session.printFields(Object.entries({ name, ...context }));
 }

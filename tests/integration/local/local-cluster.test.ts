@@ -48,8 +48,8 @@ async function send(
 
 function kvEnv(local: LocalRun): Environment {
   return {
-    KV_ENDPOINTS: local.balancer,
-    KV_TOKEN: local.token,
+    // `kv` finds the balancer's port and the token in the data directory.
+    KV_DATA: local.env["KV_DATA"] ?? assert.fail(),
   };
 }
 
