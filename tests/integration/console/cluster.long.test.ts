@@ -25,6 +25,8 @@ test(
       await page.getByRole("img", { name: /^Requests/ }).waitFor();
       await page.getByRole("img", { name: /^Memory, MiB/ }).waitFor();
       await page.getByText("Term").first().waitFor();
+      const withBar = page.locator(".members td", { has: page.locator(".gauge") });
+      assert.match((await withBar.first().textContent()) ?? "", /^\d+% full$/);
       await assertAccessible(page);
       await assertFits(page);
       await keepShot(page, size === undefined ? "cluster-desktop" : "cluster-phone");

@@ -14,15 +14,14 @@ function formatLag(lag: number): string {
   return lag === 1 ? "1 entry" : `${formatCount(lag)} entries`;
 }
 
-function Disk({ diskBytes, volumeUsed }: MemberRow): JSX.Element {
+/** Shows how full the whole volume is. Other programs' files count too, unlike in "Disk used". */
+function Volume({ used }: { readonly used: number }): JSX.Element {
   return (
     <>
-      {diskBytes === null ? NONE : formatBytes(diskBytes)}
-      {volumeUsed === null ? null : (
-        <span class={volumeUsed > VOLUME_USED_MAX ? "gauge warn" : "gauge"} title="Volume usage">
-          <i style={{ width: `${100 * volumeUsed}%` }} />
-        </span>
-      )}
+      {`${Math.floor(100 * used)}% full`}
+      <span class={used > VOLUME_USED_MAX ? "gauge warn" : "gauge"}>
+        <i style={{ width: `${100 * used}%` }} />
+      </span>
     </>
   );
 }
@@ -52,6 +51,9 @@ export function Members({ rows, operated, scheme, onChanged }: MembersProps): JS
             <th scope="col" class="num">
               Disk used
             </th>
+            <th scope="col" class="num" title="The whole file system, including other files">
+              Volume
+            </th>
             <th scope="col" class="num">
               Memory
             </th>
@@ -76,7 +78,10 @@ export function Members({ rows, operated, scheme, onChanged }: MembersProps): JS
                 {row.syncMs === null ? NONE : `${formatMs(row.syncMs)} ms`}
               </td>
               <td class="num" data-l="Disk">
-                <Disk {...row} />
+                {row.diskBytes === null ? NONE : formatBytes(row.diskBytes)}
+              </td>
+              <td class="num" data-l="Volume">
+                {row.volumeUsed === null ? NONE : <Volume used={row.volumeUsed} />}
               </td>
               <td class="num" data-l="Memory">
                 {row.memoryBytes === null ? NONE : formatBytes(row.memoryBytes)}
