@@ -70,9 +70,8 @@ bench: build ## Measure against etcd on this machine (ONLY=all or failover,milli
 images: install ## Build the container images (TOOL=docker, podman, buildah, lab; ARCH, TAG, REGISTRY)
 	@node scripts/images.ts
 
-release: install ## Write all files of a release (NODE_DIST, REGISTRY, RELEASE_URL, RELEASE_KEY; DRY_RUN=1)
+release: install ## Write all files of a release (NODE_DIST, REGISTRY, ARCH, RELEASE_KEY; DRY_RUN=1)
 	@node scripts/release.ts
-	@$(if $(filter 1,$(DRY_RUN)),,$(MAKE) images ARCH="x64 arm64")
 
 # The packages of the site are its own, so that nothing else waits for them.
 docs: ## Build the documentation site, docs/site/dist (SERVE=1 shows it on port 4173)

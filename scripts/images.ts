@@ -9,6 +9,7 @@
  *   IMAGES    images to build. Default: "node operator"
  *   ARCH      "x64 arm64" builds both, tagged with a suffix, and a multi-platform image under the
  *             plain tag. Default: this machine's architecture
+ *   ARCHIVES  directory that also gets each image as an archive, under the plain tag
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -63,6 +64,18 @@ function build(tool: string, image: { tag: string; context: string; platform: st
   const [program, given] =
     tool === "lab" ? [requireLab(), ["image", tag, context, file]] : [tool, engineArguments];
   run(program, given);
+}
+
+/** Writes an image to a file in the format of `docker save`, in which its name is `tag`. */
+function save(tool: string, image: { built: string; tag: string; path: string }): void {
+  const { built, tag, path } = image;
+  if (tool === "lab" || tool === "none") fail("archives need docker, podman or buildah");
+  if (tool === "docker") {
+    run(tool, ["tag", built, tag]);
+    run(tool, ["save", "--output", path, tag]);
+  } else {
+    run(tool, ["push", "--quiet", built, `docker-archive:${path}:${tag}`]);
+  }
 }
 
 /** Returns the directory for build contexts. Concurrent builds must not share one. */
@@ -125,6 +138,10 @@ async function makeImage(image: ImageName, plan: Plan): Promise<readonly string[
     const mebibytes = (made.bytes / 2 ** 20).toFixed(1);
     console.log(`${tag}${suffix}: ${made.files} files, ${mebibytes} MiB beside the base image`);
     if (tool !== "none") build(tool, { tag: `${tag}${suffix}`, context, platform });
+    if (env["ARCHIVES"]) {
+      const path = resolve(env["ARCHIVES"], `image-${image}-linux-${arch}.tar`);
+      save(tool, { built: `${tag}${suffix}`, tag, path });
+    }
     built.push(`${tag}${suffix}`);
   }
   if (built.length > 1) joinPlatforms(tool, tag, built);

@@ -18,6 +18,7 @@ test("a release is reproducible, is signed, and refers to the configured registr
     registry: "registry.test/shop",
     url: null,
     executables: [],
+    architectures: [],
     node: null,
     privateKey: pem,
   };
@@ -43,6 +44,9 @@ test("a release is reproducible, is signed, and refers to the configured registr
   const manifest = readFileSync(join(first, "install.yaml"), "utf8");
   assert.match(manifest, /image: registry\.test\/shop\/kvcluster\/operator:/);
   assert.doesNotMatch(manifest, /localhost\/kvcluster/);
+  const packed = execFileSync("tar", ["-xzOf", join(first, "manifests.tar.gz")]).toString();
+  assert.match(packed, /image: registry\.test\/shop\/kvcluster\/node:/);
+  assert.doesNotMatch(packed, /localhost\/kvcluster/);
   const chart = listed.find((name) => name.startsWith("kvcluster-operator-")) ?? "";
   const inside = ["-xzOf", join(first, chart), "kvcluster-operator/values.yaml"];
   const values = execFileSync("tar", inside, { encoding: "utf8" });
@@ -56,6 +60,17 @@ test("a real or signed release requires official Node.js builds", () => {
     const { status, stderr } = spawnSync(process.execPath, ["release.ts"], options);
     assert.equal(status, 1);
     assert.match(stderr, /^Set NODE_DIST/);
+  }
+});
+
+test("the archive of each platform's image has the tag that the charts refer to", (t) => {
+  const chosen = { TOOL: "echo", IMAGES: "operator", ARCH: "x64 arm64", TAG: "1" };
+  const env = { ...process.env, ...chosen, ARCHIVES: makeDirectory(t) };
+  const options = { cwd: scripts, env, encoding: "utf8" } as const;
+  const output = execFileSync(process.execPath, ["images.ts"], options);
+  for (const arch of ["x64", "arm64"]) {
+    const archive = `image-operator-linux-${arch}.tar:localhost/kvcluster/operator:1`;
+    assert.match(output, new RegExp(`^push .*operator:1-${arch} .*/${archive}$`, "m"));
   }
 });
 
