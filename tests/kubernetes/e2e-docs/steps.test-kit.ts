@@ -272,6 +272,10 @@ export const steps: Readonly<Record<string, Step>> = {
     await context.stage.store("store").allowSharedZones();
     await settle(context);
   },
+  "create-argo-cd-config": async ({ stage, terminal, workspace }) => {
+    workspace.placeholders.set("-n argocd", `-n ${stage.namespace}`);
+    await terminal.run("kubectl create configmap argocd-cm");
+  },
   "audit-to-stdout": (context) => changeSpec(context, { settings: { audit: { file: "-" } } }),
   "delete-secret": shellStep((name) => `kubectl delete secret ${name}`),
   "delete-store": shellStep(
