@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 102fe668cc10a6d0d249e001526ccf21
+# chart 613961890fde1c378c9c4abb2e6f72a7
 ---
 apiVersion: v1
 kind: Namespace
@@ -2017,6 +2017,16 @@ spec:
                           minimum: 0
                           maximum: 31536000000
                           format: int64
+                    replica:
+                      type: object
+                      description: Replication.
+                      properties:
+                        featureVersionMax:
+                          type: integer
+                          description: "Highest feature version that the store switches to. Set it to the current one during an upgrade, so that you can still go back. 0: no limit."
+                          minimum: 0
+                          maximum: 255
+                          format: int32
                     auth:
                       type: object
                       description: Tokens.

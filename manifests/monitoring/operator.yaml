@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 102fe668cc10a6d0d249e001526ccf21
+# chart 613961890fde1c378c9c4abb2e6f72a7
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

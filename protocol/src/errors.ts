@@ -557,7 +557,7 @@ const serverErrors = {
     meaning: "The request needs a feature that not all members support yet.",
     action:
       "Finish the upgrade. `pendingChanges` in the leader's GET /v1/status lists the remaining " +
-      "members.",
+      "members. If the nodes have the setting `replica.featureVersionMax`, remove it.",
   },
   SEALING_KEY_MISSING: {
     status: 503,

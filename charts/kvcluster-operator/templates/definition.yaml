@@ -1725,6 +1725,16 @@ spec:
                           minimum: 0
                           maximum: 31536000000
                           format: int64
+                    replica:
+                      type: object
+                      description: Replication.
+                      properties:
+                        featureVersionMax:
+                          type: integer
+                          description: "Highest feature version that the store switches to. Set it to the current one during an upgrade, so that you can still go back. 0: no limit."
+                          minimum: 0
+                          maximum: 255
+                          format: int32
                     auth:
                       type: object
                       description: Tokens.

@@ -230,7 +230,9 @@ function pendingUpgrade({ to, awaited }: PendingChange): Finding {
     severity: "advice",
     message: `Feature version ${to} isn't enabled yet`,
     impact: `It isn't supported by ${awaited.join(", ")}.`,
-    remedy: "Upgrade these members to the version that the others run.",
+    remedy: 
+      "Upgrade these members to the version that the others run, and remove their setting " +
+      "replica.featureVersionMax.",
   };
 }
 

@@ -368,6 +368,11 @@ const replicaSchema = section({
       default: 60_000,
     },
   ),
+  featureVersionMax: number(
+    "Highest feature version that this node lets the store switch to. Set it to the current one " +
+      "during an upgrade, so that you can still go back. 0 means no limit.",
+    { min: 0, max: 255, default: 0, unit: "count" },
+  ),
 });
 
 const logSchema = section({

@@ -31,6 +31,8 @@ export interface ReplicaOptions {
   readonly healthTimeoutMs: number;
   /** How often the leader starts a corruption check, in ms. 0 disables the check. */
   readonly hashCheckMs: number;
+  /** Highest feature version that this node lets the cluster switch to. 0 means no limit. */
+  readonly featureVersionMax?: number;
   /** The leader transfers leadership if a log write takes longer than this, in ms. */
   readonly diskStallMs: number;
   /** Number of revisions to keep. The leader compacts older ones; 0 disables that. */

@@ -287,7 +287,7 @@ export type ForwardRejection = RejectionReason | "expired";
 
 /** What a member supports. The leader changes a setting only when all members support it. */
 export interface Announcement {
-  /** Highest feature version that the node's binary supports. */
+  /** Highest feature version that the node's binary supports and its settings allow. */
   readonly featureVersion: number;
   /** The active key in the node's key ring, or null if the node encrypts nothing. */
   readonly activeKey: SealingKey | null;

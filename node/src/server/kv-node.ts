@@ -563,6 +563,7 @@ export class KvNode implements NodeService {
       ...parts,
       ...config.sharding,
       electionTimeoutMs: config.raft.electionTimeoutMs,
+      featureVersionMax: config.replica.featureVersionMax,
       runtime,
       log,
       keys,

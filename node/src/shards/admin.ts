@@ -257,10 +257,8 @@ export class ShardAdmin {
 
   /** Checks the empty cluster that replaces an abandoned shard, as none of its values needs a key. */
   #checkEmpty({ number, report }: ShardClient): void {
-    const { driver, keys } = this.#options;
-    const { state } = driver().status();
-    if (report && !isSameKey(report.announcement.activeKey, announcementOf(keys, state).activeKey))
-      throw otherKey(number);
+    const { activeKey } = announcementOf(this.#options, this.#options.driver().status().state);
+    if (report && !isSameKey(report.announcement.activeKey, activeKey)) throw otherKey(number);
   }
 
   async #checkTarget(interval: Interval, to: number): Promise<void> {

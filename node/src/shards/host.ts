@@ -183,7 +183,7 @@ export class Host implements LocalShard {
       term: raft.term,
       role,
       members: this.members(),
-      announcement: announcementOf(keys, state),
+      announcement: announcementOf(this.#options, state),
       sealingKey,
       decidedMove: state.settings.sharding?.decided.move ?? 0,
       isReencrypted: isCompacted || keys.olderKeys.length === 0,

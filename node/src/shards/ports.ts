@@ -89,6 +89,8 @@ export interface ShardsOptions {
   readonly electionTimeoutMs: number;
   /** How long a shard's load must stay above the mean before the balancer acts. */
   readonly imbalanceMs: number;
+  /** Highest feature version that this node lets the store switch to. 0 means no limit. */
+  readonly featureVersionMax?: number;
   readonly runtime: Runtime;
   readonly network: ShardNetwork;
   readonly keys: SealingKeys;

@@ -140,6 +140,7 @@ export const fullSpec: JsonObject = {
       historyBytesMax: 1_073_741_824,
       oldKeyRetentionMs: 60_000,
     },
+    replica: { featureVersionMax: 1 },
     auth: { loginLifetimeMs: 600_000, tokenLifetimeMaxMs: 86_400_000 },
     audit: {
       file: "/var/lib/kvcluster/audit.log",

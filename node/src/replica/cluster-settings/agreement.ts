@@ -20,10 +20,12 @@ import type {
   SealingKeys,
   StateSummary,
 } from "../ports.ts";
-import { needsOfKeys, planSettings } from "./plan.ts";
+import { needsOfKeys, offeredVersion, planSettings } from "./plan.ts";
 
 export interface AgreementOptions {
   readonly keys: SealingKeys;
+  /** Highest feature version that this node lets the cluster switch to. 0 means no limit. */
+  readonly featureVersionMax?: number | undefined;
   readonly otherShards?: OtherShards | undefined;
   /** Minimum ms between a node's announcements, and between the leader's settings updates. */
   readonly intervalMs: number;
@@ -42,12 +44,16 @@ const NO_NEEDS: readonly KeyNeed[] = [];
  * Returns what this node tells its peers: its feature version and the encryption keys it needs. A
  * lagging node needs the key of its applied state, even if the other members have replaced it.
  */
-export function announcementOf(keys: SealingKeys, { settings }: StateSummary): Announcement {
+export function announcementOf(
+  { keys, featureVersionMax = 0 }: Pick<AgreementOptions, "keys" | "featureVersionMax">,
+  { settings }: StateSummary,
+): Announcement {
   const activeKey = keys.active();
   const { sealingKey } = settings;
   const isActive = sealingKey === null || sealingKey.id === activeKey?.id;
   const olderKeys = isActive ? keys.olderKeys : [...keys.olderKeys, sealingKey.id];
-  return { featureVersion: FEATURE_VERSION, activeKey, olderKeys };
+  const featureVersion = offeredVersion(FEATURE_VERSION, featureVersionMax, settings);
+  return { featureVersion, activeKey, olderKeys };
 }
 
 export class SettingsAgreement {
@@ -113,7 +119,7 @@ export class SettingsAgreement {
     if (leader === null || (!isNews && nowMs - this.#lastMs < this.#options.intervalMs)) return;
     this.#lastMs = nowMs;
     this.#leader = `${leader}/${term}`;
-    const own = announcementOf(this.#options.keys, this.#options.state());
+    const own = announcementOf(this.#options, this.#options.state());
     if (role === "leader") {
       this.#announced.set(id, own);
       this.#lead(own);

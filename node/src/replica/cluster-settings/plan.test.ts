@@ -4,7 +4,7 @@ import { node } from "../../../testing/replica/replica.ts";
 import type { ClusterSettings, SealingKey } from "../../kv/index.ts";
 import { toIncarnation } from "../../raft/index.ts";
 import type { Announcement } from "../ports.ts";
-import { needsOfKeys, planSettings, type SettingsPlan } from "./plan.ts";
+import { needsOfKeys, offeredVersion, planSettings, type SettingsPlan } from "./plan.ts";
 
 function key(id: string, fingerprint = id): SealingKey {
   return { id, fingerprint };
@@ -79,6 +79,12 @@ test("the cluster uses the highest feature version that all members support, eve
   ]);
   assert.deepEqual(next, { featureVersion: 2, sealingKey: k1 });
   assert.deepEqual(pending, [{ change: "featureVersion", to: "3", awaited: ["n2", "n3"] }]);
+});
+
+test("a node offers no feature version above its limit, unless the cluster already uses it", () => {
+  const settings = { featureVersion: 2, sealingKey: k1 };
+  const offered = [0, 1, 2, 3, 9].map((limit) => offeredVersion(4, limit, settings));
+  assert.deepEqual(offered, [4, 2, 2, 3, 4]);
 });
 
 test("the feature version never decreases", () => {

@@ -66,6 +66,14 @@ interface Planned<T> {
   readonly pending: PendingChange | null;
 }
 
+/**
+ * Returns the feature version that a node announces. An administrator's limit keeps the cluster
+ * from raising its version, but can't lower it. @param limit 0 for none
+ */
+export function offeredVersion(supported: number, limit: number, now: ClusterSettings): number {
+  return limit === 0 ? supported : Math.min(supported, Math.max(limit, now.featureVersion));
+}
+
 /** Picks the highest feature version that all members support. It may skip versions. */
 function planFeatureVersion(facts: SettingsFacts): Planned<number> {
   const { settings } = facts;

@@ -88,6 +88,18 @@ export const settingsSchema = Type.Object(
         { description: "How much history the store keeps." },
       ),
     ),
+    replica: Type.Optional(
+      Type.Object(
+        {
+          featureVersionMax: setting(
+            "Highest feature version that the store switches to. Set it to the current one " +
+              "during an upgrade, so that you can still go back. 0: no limit.",
+            { max: 255 },
+          ),
+        },
+        { description: "Replication." },
+      ),
+    ),
     auth: Type.Optional(
       Type.Object(
         {

@@ -133,6 +133,7 @@ test("the spec's settings reach the node, which accepts even their extreme value
       historyBytesMax: compaction.historyBytesMax,
       oldKeyRetentionMs: compaction.oldKeyRetentionMs,
     },
+    replica: { featureVersionMax: config.replica.featureVersionMax },
     auth: { loginLifetimeMs: auth.loginLifetimeMs, tokenLifetimeMaxMs: auth.tokenLifetimeMaxMs },
     audit: { file: audit.file, whenFull: audit.whenFull, readPrefixes: audit.readPrefixes },
   });

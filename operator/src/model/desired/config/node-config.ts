@@ -110,13 +110,14 @@ function backupSettings(cluster: KVCluster, backup: BackupSpec): JsonObject {
 /** Returns the node's settings, nested as in its configuration file. Unset ones are omitted. */
 export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
   const { raft, auth, encryption, logLevel, backup, settings = {} } = cluster.spec;
-  const { storage, compaction, audit } = settings;
+  const { storage, compaction, replica, audit } = settings;
   const shard = shardNumberOf(cluster);
   return {
     ...(shard === null ? {} : { sharding: { shard } }),
     ...limitsOf(settings),
     ...(storage === undefined ? {} : { storage }),
     ...(compaction === undefined ? {} : { compaction }),
+    ...(replica === undefined ? {} : { replica }),
     ...(audit === undefined ? {} : { audit }),
     ...(backup === undefined ? {} : { backup: backupSettings(cluster, backup) }),
     dataDir: paths.dataDir,
