@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 2655e84693b6f637ae517085b82eea8a
+# chart 9bd4a26da91ae9531b1091a6405c522f
 ---
 apiVersion: v1
 kind: Namespace
@@ -2017,6 +2017,16 @@ spec:
                           minimum: 0
                           maximum: 31536000000
                           format: int64
+                    replica:
+                      type: object
+                      description: Replication.
+                      properties:
+                        featureVersionMax:
+                          type: integer
+                          description: "Highest feature version that the store switches to. Set it to the current one during an upgrade, so that you can still go back. 0: no limit."
+                          minimum: 0
+                          maximum: 255
+                          format: int32
                     auth:
                       type: object
                       description: Tokens.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 2655e84693b6f637ae517085b82eea8a
+# chart 9bd4a26da91ae9531b1091a6405c522f
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
