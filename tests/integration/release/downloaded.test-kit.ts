@@ -29,11 +29,15 @@ export class DownloadedRelease {
     return release;
   }
 
-  /** Runs the first shell block of a section of the release's own notes. */
-  follow(title: string): Promise<string> {
+  /** Returns the first shell block of a section of the release's own notes. */
+  commandsOf(title: string): string {
     const notes = readFileSync(join(this.directory, "NOTES.md"), "utf8");
     const section = notes.split(`\n## ${title}\n`)[1] ?? assert.fail(`no section ${title}`);
-    return this.run(/```sh\n(.*?)```/s.exec(section)?.[1] ?? assert.fail("no commands"));
+    return /```sh\n(.*?)```/s.exec(section)?.[1] ?? assert.fail("no commands");
+  }
+
+  follow(title: string): Promise<string> {
+    return this.run(this.commandsOf(title));
   }
 
   /** Runs shell commands in the directory. @returns their standard output */

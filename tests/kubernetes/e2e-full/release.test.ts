@@ -26,11 +26,12 @@ function buildahVariables(): readonly string[] {
 }
 
 let release: DownloadedRelease;
+let hadDefinition = false;
 const stage = setStage("release", {
   withOperator: false,
   operatorNamespace: OPERATOR_NAMESPACE,
-  prepare: async ({ namespace, operator }) => {
-    await operator.noteDefinition();
+  prepare: async ({ operator }) => {
+    hadDefinition = await operator.noteDefinition();
     const variables = [`ARCH=${process.arch}`, `REGISTRY=${REGISTRY}`, ...buildahVariables()];
     release = await DownloadedRelease.make(directory, ...variables);
     const archives = globSync("image-*.tar", { cwd: directory });
@@ -40,16 +41,15 @@ const stage = setStage("release", {
     for (const name of archives) rmSync(join(labHome(), "run/loaded", name));
     release.env["KUBECONFIG"] = join(directory, "kubeconfig");
     copyFileSync(process.env["KUBECONFIG"] ?? "", release.env["KUBECONFIG"]);
-    await release.run(`kubectl config set-context --current --namespace=${namespace}
-      tar -xzf kubectl-kv-${HOST_PLATFORM}.tar.gz`);
+    await release.run(`tar -xzf kubectl-kv-${HOST_PLATFORM}.tar.gz`);
   },
 });
 
-async function assertStoreWorks(): Promise<void> {
+async function assertStoreWorks(namespace: string): Promise<void> {
   await release.run("./kubectl-kv put store greeting hello");
   assert.equal(await release.run("./kubectl-kv get store greeting"), "hello");
-  for (const namespace of [stage().namespace, OPERATOR_NAMESPACE]) {
-    const list = `kubectl get pods -n ${namespace} -o jsonpath='{.items[*].spec.containers[*].image}'`;
+  for (const one of [namespace, OPERATOR_NAMESPACE]) {
+    const list = `kubectl get pods -n ${one} -o jsonpath='{.items[*].spec.containers[*].image}'`;
     for (const image of (await release.run(list)).split(" ")) {
       assert.ok(image.startsWith(`${REGISTRY}/`), image);
     }
@@ -57,15 +57,20 @@ async function assertStoreWorks(): Promise<void> {
 }
 
 test("the charts install the operator and a store, which the plugin can use", LIMIT, async () => {
-  await release.follow("With Helm");
-  await assertStoreWorks();
-  await release.run("helm uninstall store --wait --cascade foreground");
-  await release.run("kubectl delete pvc,secret --all");
+  const { namespace } = stage();
+  await release.run(`kubectl config set-context --current --namespace=${namespace}`);
+  const flags = hadDefinition ? "--wait --set crds.create=false" : "--wait";
+  await release.run(release.commandsOf("With Helm").replace("--wait", flags));
+  await assertStoreWorks(namespace);
+  await stage().emptyNamespace(namespace);
   await stage().operator.uninstall();
   await stage().operator.forgetDefinition();
 });
 
 test("the manifest installs the operator, and the sample a store", LIMIT, async () => {
+  const namespace = `${stage().namespace}-manifest`;
+  await stage().makeNamespace(namespace);
+  await release.run(`kubectl config set-context --current --namespace=${namespace}`);
   await release.follow("Without Helm");
-  await assertStoreWorks();
+  await assertStoreWorks(namespace);
 });
