@@ -11,7 +11,7 @@ BIN := $(CURDIR)/node_modules/.bin
 SYSTEM_PATH := $(subst $(BIN):,,$(PATH))
 export PATH := $(BIN):$(SYSTEM_PATH)
 
-.PHONY: help install run build check format generate test test-integration e2e test-long bench images release docs clean
+.PHONY: help install run build check format generate test test-integration e2e test-long bench fixtures images release docs clean
 
 help:
 	@awk -F ':.*## ' '/^##@ / { print substr($$0, 5) } \
@@ -66,6 +66,9 @@ bench: build ## Measure against etcd on this machine (ONLY=all or failover,milli
 	  $(if $(WRITE),--write)
 
 ##@ Ship
+
+fixtures: install ## Write what later releases must read from this version (FORCE=1 replaces it)
+	@node tests/integration/compatibility/write-fixtures.ts
 
 images: install ## Build the container images (TOOL=docker, podman, buildah, lab; ARCH, TAG, REGISTRY)
 	@node scripts/images.ts

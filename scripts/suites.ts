@@ -85,6 +85,7 @@ export const suites: readonly Suite[] = [
   { name: "cluster", tier: "test-integration" },
   { name: "sharding", tier: "test-integration" },
   { name: "archive", tier: "test-integration", findObstacle: needs("micromamba") },
+  { name: "compatibility", tier: "test-integration", findObstacle: needs("tar") },
   { name: "local", tier: "test-integration" },
   { name: "console", tier: "test-integration", findObstacle: whyNoBrowser },
   { name: "etcd", tier: "test-integration", findObstacle: needs("etcd", "etcdctl") },
@@ -124,6 +125,14 @@ export const suites: readonly Suite[] = [
     isExclusive: true,
     fileMinutesMax: 70,
     findObstacle: needs("etcd", "etcdctl", "openssl", "script"),
+  },
+  // This suite has no lane, so that its local part can run without a Kubernetes.
+  {
+    name: "upgrade",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 70,
+    findObstacle: needs("git", "tar"),
   },
   {
     name: "conformance",

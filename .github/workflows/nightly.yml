@@ -34,7 +34,8 @@ jobs:
           - local console etcd
           - security
           - sharding
-          - archive
+          - archive compatibility
+          - upgrade
           - s3
           - e2e kubernetes
           - e2e-docs
@@ -52,6 +53,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # The upgrade suite builds the newest release tag.
+          fetch-depth: 0
       - uses: ./.github/actions/setup
         with:
           test-tools: "true"

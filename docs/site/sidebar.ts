@@ -32,6 +32,7 @@ const groups: readonly Group[] = [
     pages: [
       "operations/local-cluster.md",
       "operations/install.md",
+      "compatibility.md",
       "operations/sizing.md",
       "operations/tls.md",
       "operations/proxies.md",

@@ -256,9 +256,24 @@ export class ShardAdmin {
   }
 
   /** Checks the empty cluster that replaces an abandoned shard, as none of its values needs a key. */
-  #checkEmpty({ number, report }: ShardClient): void {
+  #checkEmpty(shard: ShardClient): void {
+    const { number, report } = shard;
+    this.#checkVersion(shard);
     const { activeKey } = announcementOf(this.#options, this.#options.driver().status().state);
     if (report && !isSameKey(report.announcement.activeKey, activeKey)) throw otherKey(number);
+  }
+
+  /** Checks that a new shard's members can read the commands and keys that they'll be sent. */
+  #checkVersion({ links }: ShardClient): void {
+    const used = this.#options.driver().status().state.settings.featureVersion;
+    for (const { address, report } of links) {
+      const offered = report?.announcement.featureVersion ?? used;
+      if (offered >= used) continue;
+      throw conflict(
+        `${address.name} supports feature version ${offered}, the store uses ${used}: upgrade ` +
+          "that node first, or raise its replica.featureVersionMax",
+      );
+    }
   }
 
   async #checkTarget(interval: Interval, to: number): Promise<void> {
@@ -313,6 +328,7 @@ export class ShardAdmin {
     const { shard, close } = this.#connect(entry, number);
     try {
       await this.#checkMembers(shard, deadline);
+      this.#checkVersion(shard);
       if (!isSameKey(shard.report?.announcement.activeKey ?? null, home.report?.sealingKey ?? null))
         throw otherKey(number);
       await this.#awaitFullBackup(shard, deadline);

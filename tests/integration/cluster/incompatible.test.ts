@@ -6,7 +6,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { isLong } from "../../budget.test-kit.ts";
 import { withMutatedCopy } from "../../simulation/mutants/mutated-copy.test-kit.ts";
-import { hastyCommands, NEXT_VERSION } from "../../simulation/upgrade/next-releases.test-kit.ts";
+import {
+  hastyCommands,
+  NEXT_VERSION,
+} from "../../simulation/next-release/next-releases.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";

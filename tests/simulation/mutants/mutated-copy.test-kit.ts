@@ -41,7 +41,7 @@ export async function withMutatedCopy<T>(
   const directory = await mkdtemp(join(tmpdir(), "kvcluster-mutant-"));
   try {
     await copySource(directory, copies);
-    for (const edit of edits) await apply(join(directory, "node/src"), edit);
+    for (const edit of edits) await applyEdit(join(directory, "node/src"), edit);
     return await work(directory);
   } finally {
     await rm(directory, { recursive: true, force: true });
@@ -59,7 +59,7 @@ async function copySource(directory: string, copies: "simulated" | "tested"): Pr
   await symlink(join(root, "node_modules"), join(directory, "node_modules"));
 }
 
-async function apply(source: string, { file, find, replace }: Edit): Promise<void> {
+export async function applyEdit(source: string, { file, find, replace }: Edit): Promise<void> {
   const path = join(source, file);
   const text = await readFile(path, "utf8");
   const pieces = text.split(find);

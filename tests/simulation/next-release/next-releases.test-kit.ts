@@ -55,7 +55,10 @@ function writesCommands(featureVersion: string): Edit {
   };
 }
 
-/** Edits that change the formats of the files that only the node itself reads. */
+/**
+ * Edits that change the formats of the files that only the node itself reads. They test reading two
+ * formats. A real release must wait for its feature version, or users couldn't go back.
+ */
 const writesOwnFiles: readonly Edit[] = [
   {
     file: SEGMENT,

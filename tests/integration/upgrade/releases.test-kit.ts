@@ -1,0 +1,134 @@
+/**
+ * The releases that the upgrade suite moves between: the Git ref `FROM`, the working tree, and a
+ * next release that is derived from it. Each has its own source tree, and is built by its own
+ * scripts. The working tree is never changed.
+ */
+import { execFileSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { applyEdit } from "../../simulation/mutants/mutated-copy.test-kit.ts";
+import {
+  nextCommands,
+  nextDeleteRange,
+} from "../../simulation/next-release/next-releases.test-kit.ts";
+
+const workingTree = join(import.meta.dirname, "../../..");
+
+export interface Release {
+  readonly name: "from" | "current" | "next";
+  /** The root of its source tree, with the packages installed. */
+  readonly root: string;
+  /** The highest feature version that it supports. */
+  readonly featureVersion: number;
+}
+
+export interface Upgrade {
+  readonly title: string;
+  /** Returns the older and the newer release, which are prepared on first use. */
+  releases(): Promise<readonly [Release, Release]>;
+}
+
+function run(cwd: string, program: string, ...words: readonly string[]): string {
+  const options = { cwd, encoding: "utf8", stdio: "pipe", maxBuffer: 2 ** 26 } as const;
+  return execFileSync(program, words, options);
+}
+
+function chooseRef(): string {
+  const tags = ["tag", "--merged", "HEAD", "--list", "v[0-9]*", "--sort=-version:refname"];
+  const isRelease = (tag: string): boolean => /^v\d+\.\d+\.\d+$/.test(tag);
+  const newest = run(workingTree, "git", ...tags)
+    .split("\n")
+    .find(isRelease);
+  return process.env["FROM"] || newest || "HEAD";
+}
+
+function makeRoot(): string {
+  const root = mkdtempSync(join(tmpdir(), "kvcluster-release-"));
+  process.on("exit", () => rmSync(root, { recursive: true, force: true }));
+  return root;
+}
+
+/** Installs a tree's packages. If they're the same as the working tree's, it links to those. */
+function install(root: string): void {
+  const lockOf = (tree: string): string => readFileSync(join(tree, "package-lock.json"), "utf8");
+  if (lockOf(root) !== lockOf(workingTree)) {
+    run(root, "make", "install");
+    return;
+  }
+  const [from, to] = [join(workingTree, "node_modules"), join(root, "node_modules")];
+  mkdirSync(to);
+  for (const name of readdirSync(from).filter((one) => !one.startsWith("."))) {
+    // The workspaces' links are relative, and the native add-on is compiled into `rocksdb`.
+    if (name === "@kvcluster" || name === "rocksdb")
+      cpSync(join(from, name), join(to, name), { recursive: true, verbatimSymlinks: true });
+    else symlinkSync(join(from, name), join(to, name));
+  }
+}
+
+async function describe(name: Release["name"], root: string): Promise<Release> {
+  const { FEATURE_VERSION } = await import(join(root, "node/src/kv/index.ts"));
+  return { name, root, featureVersion: FEATURE_VERSION };
+}
+
+function checkOut(ref: string): Promise<Release> {
+  const root = makeRoot();
+  run(workingTree, "git", "archive", `--output=${join(root, "source.tar")}`, ref);
+  run(root, "tar", "-xf", "source.tar");
+  install(root);
+  return describe("from", root);
+}
+
+/** Copies the working tree, raises its feature version, and changes the format of its commands. */
+async function deriveNext(): Promise<Release> {
+  const root = makeRoot();
+  const listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+  for (const path of run(workingTree, "git", ...listing).split("\0")) {
+    const source = join(workingTree, path);
+    if (path !== "" && existsSync(source)) cpSync(source, join(root, path));
+  }
+  for (const edit of [...nextCommands, nextDeleteRange])
+    await applyEdit(join(root, "node/src"), edit);
+  install(root);
+  return await describe("next", root);
+}
+
+function upgrade(title: string, prepare: () => Promise<readonly [Release, Release]>): Upgrade {
+  let prepared: ReturnType<typeof prepare> | null = null;
+  return { title, releases: () => (prepared ??= prepare()) };
+}
+
+const ref = chooseRef();
+const current = await describe("current", workingTree);
+
+export const upgrades: readonly Upgrade[] = [
+  upgrade(`from ${ref} to the working tree`, async () => [await checkOut(ref), current]),
+  upgrade("to the next feature version", async () => [current, await deriveNext()]),
+];
+
+/** The message of a node that is too old for the feature version of its data. */
+export function tooOld(older: Release, newer: Release): RegExp {
+  const [needed, supported] = [newer.featureVersion, older.featureVersion];
+  return new RegExp(`needs feature version ${needed}, this version supports ${supported}: upgrade`);
+}
+
+const bundled = new Set<Release>();
+
+/** Bundles another release's node on first use. */
+export function bundledNode(release: Release): string {
+  if (!bundled.has(release)) {
+    run(release.root, process.execPath, "scripts/addon.ts");
+    run(release.root, process.execPath, "scripts/bundle.ts", "node");
+    bundled.add(release);
+  }
+  return join(release.root, "node/dist/main.js");
+}
