@@ -33,6 +33,7 @@ const groups: readonly Group[] = [
       "operations/local-cluster.md",
       "operations/install.md",
       "releases.md",
+      "compatibility.md",
       "operations/sizing.md",
       "operations/tls.md",
       "operations/proxies.md",
