@@ -40,6 +40,7 @@ const groups: readonly Group[] = [
       "operations/customize.md",
       "operations/subchart.md",
       "operations/volumes.md",
+      "operations/gitops.md",
       "operations/recreate.md",
       "operations/backup.md",
       "operations/archive.md",

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 9bd4a26da91ae9531b1091a6405c522f
+# chart 4651bdebf4903f8392ac759d29b7d022
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -46,6 +46,12 @@ export class ShardedStore {
     parent: Store = stage.store("store"),
   ): Promise<ShardedStore> {
     await parent.create({ ...SHARDED_SPEC, ...spec });
+    return await ShardedStore.attach(stage, parent);
+  }
+
+  /** Starts the load of a KVCluster that something else has created, and waits until it's Ready. */
+  static async attach(stage: Stage, parent: Store): Promise<ShardedStore> {
+    await parent.createAccount("load");
     const load = await ProgramPod.start(parent, {
       name: "load",
       image: stage.images.node,
@@ -55,9 +61,14 @@ export class ShardedStore {
       awayFrom: [EXPENDABLE_NODE],
     });
     const store = new ShardedStore(parent, load);
-    await store.isReady();
-    await becomes("the load reaches the store", () => store.map(), { withinMs: 60_000 });
+    await store.serves();
     return store;
+  }
+
+  /** Waits until the store is Ready, and the load reaches it through the Service. */
+  async serves(): Promise<void> {
+    await this.isReady();
+    await becomes("the load reaches the store", () => this.map(), { withinMs: 60_000 });
   }
 
   kubectl(...args: readonly string[]): Promise<string> {

@@ -5,6 +5,7 @@ import { isShard } from "../../store.ts";
 import { archiveAdvice, lostShardAdvice } from "../archive/advice.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { isEndpoint, whyWritesAreRejected } from "../facts/availability.ts";
+import { whyHibernated } from "../facts/effective-spec.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
 import { whyRecoveryIsRequired } from "../facts/lost-quorum.ts";
@@ -28,7 +29,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   if (spec.replicas === 0) {
     return unavailable(
       "Hibernated",
-      "spec.replicas is 0: the nodes are stopped and their data is kept",
+      `${whyHibernated(facts.cluster)}: the nodes are stopped and their data is kept`,
     );
   }
   if (facts.recovery !== null) return unavailable("Recovering", describeRecovery(facts.recovery));
@@ -49,6 +50,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
     return unavailable("DataLost", [what, ...lostShardAdvice(facts.cluster), remedy].join(". "));
   }
   if (facts.isRolledBack) return unavailable("RecoveryRequired", describeRollback(facts));
+  if (facts.hasForgottenStore) return unavailable("RecoveryRequired", describeUnjoined(facts));
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
     const message = `${leader.name} is the leader; ${describeQuorum(quorum)}`;
@@ -63,6 +65,20 @@ function describeRollback({ cluster: { metadata } }: Facts): string {
     "the shard has lost committed writes, as after a restore of older volumes. Put its latest " +
     `volumes back, or run: kubectl kv recover ${metadata.name} -n ${metadata.namespace}`
   );
+}
+
+function describeUnjoined({ cluster, instances }: Facts): string {
+  // The pods go all at once, or the remaining ones would copy their data to the new volumes.
+  const objects = [
+    ...instances.flatMap(({ claim }) => (claim === null ? [] : `pvc/${claim.name}`)),
+    ...instances.flatMap(({ pod }) => (pod === null ? [] : `pod/${pod.name}`)),
+  ];
+  const deletion = `kubectl -n ${cluster.metadata.namespace} delete ${objects.join(" ")}`;
+  return [
+    "the shard was rolled back to before it joined the store, so its volumes have none of its keys",
+    `Put its latest volumes back, or run \`${deletion}\` and wait for DataLost`,
+    ...lostShardAdvice(cluster),
+  ].join(". ");
 }
 
 /** Why clients fail although there is a quorum. Returns null if they are served. */
