@@ -15,7 +15,7 @@ export const FIXTURES: string = join(import.meta.dirname, "fixtures");
 export const USER = { name: "fixture", password: "not-a-secret-password" } as const;
 
 /** The example key of age's specification, in which every byte is 0x42. */
-export const RECOVERY_KEY = `AGE-SECRET-KEY-1${"GFPYYSJZ".repeat(6)}GFPQ4EGAEX\n`;
+export const RECOVERY_KEY: string = `AGE-SECRET-KEY-1${"GFPYYSJZ".repeat(6)}GFPQ4EGAEX\n`;
 
 /** Returns a key ring with the keys `fake-1` to `fake-COUNT`, of which the last one is active. */
 export function fakeKeyRing(count: number): object {

@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { requireLab } from "../../../scripts/lab.ts";
 import { findEngine, loadIntoKind } from "./kind.test-kit.ts";
 import { type Kube, mustRun } from "./kube.test-kit.ts";
 import { chooseProvider } from "./provider.test-kit.ts";
@@ -43,6 +44,21 @@ export async function provideImages(kube: Kube): Promise<Images> {
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === loaded) return images;
   await (provider === "lab" ? buildImages("lab") : buildForKind(images));
   writeFileSync(stamp, loaded);
+  return images;
+}
+
+/** Builds and loads the images of another source tree, with that tree's own scripts. */
+export async function provideImagesOf(tree: string, tag: string): Promise<Omit<Images, "client">> {
+  const provider = chooseProvider();
+  if (provider === "external") throw new Error("other releases' images need the lab or kind");
+  const TOOL = provider === "lab" ? "lab" : findEngine();
+  const lab = provider === "lab" ? { LAB: requireLab() } : {};
+  const defaults = { REGISTRY: "", ARCH: "", IMAGES: "", CONTEXTS: "" };
+  const env = { ...process.env, ...defaults, ...lab, TOOL, TAG: tag };
+  await mustRun(process.execPath, ["scripts/images.ts"], { cwd: tree, env, timeoutMs: BUILD_MS });
+  const named = (name: string): string => `localhost/kvcluster/${name}:${tag}`;
+  const images = { node: named("node"), operator: named("operator") };
+  if (provider === "kind") for (const image of Object.values(images)) await loadIntoKind(image);
   return images;
 }
 
