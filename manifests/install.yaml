@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 4651bdebf4903f8392ac759d29b7d022
+# chart 91896e7dff583dc08289140e8f37e839
 ---
 apiVersion: v1
 kind: Namespace
@@ -2026,6 +2026,16 @@ spec:
                           minimum: 0
                           maximum: 31536000000
                           format: int64
+                    replica:
+                      type: object
+                      description: Replication.
+                      properties:
+                        featureVersionMax:
+                          type: integer
+                          description: "Highest feature version that the store switches to. Set it to the current one during an upgrade, so that you can still go back. 0: no limit."
+                          minimum: 0
+                          maximum: 255
+                          format: int32
                     auth:
                       type: object
                       description: Tokens.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 4651bdebf4903f8392ac759d29b7d022
+# chart 91896e7dff583dc08289140e8f37e839
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
