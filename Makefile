@@ -11,7 +11,7 @@ BIN := $(CURDIR)/node_modules/.bin
 SYSTEM_PATH := $(subst $(BIN):,,$(PATH))
 export PATH := $(BIN):$(SYSTEM_PATH)
 
-.PHONY: help install run build check format generate test test-integration e2e test-long bench images release docs clean
+.PHONY: help install run build check format generate test test-integration e2e test-long bench fixtures images release docs clean
 
 help:
 	@awk -F ':.*## ' '/^##@ / { print substr($$0, 5) } \
@@ -67,12 +67,14 @@ bench: build ## Measure against etcd on this machine (ONLY=all or failover,milli
 
 ##@ Ship
 
+fixtures: install ## Write what later releases must read from this version (FORCE=1 replaces it)
+	@node tests/integration/compatibility/write-fixtures.ts
+
 images: install ## Build the container images (TOOL=docker, podman, buildah, lab; ARCH, TAG, REGISTRY)
 	@node scripts/images.ts
 
-release: install ## Write all files of a release (NODE_DIST, REGISTRY, RELEASE_URL, RELEASE_KEY; DRY_RUN=1)
+release: install ## Write all files of a release (NODE_DIST, REGISTRY, ARCH, RELEASE_KEY; DRY_RUN=1)
 	@node scripts/release.ts
-	@$(if $(filter 1,$(DRY_RUN)),,$(MAKE) images ARCH="x64 arm64")
 
 # The packages of the site are its own, so that nothing else waits for them.
 docs: ## Build the documentation site, docs/site/dist (SERVE=1 shows it on port 4173)
