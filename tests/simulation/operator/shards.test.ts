@@ -370,5 +370,5 @@ test("volumes that don't grow keep a sharded store from being Ready, but not fro
   assert.match(condition(parent, "Ready"), /^False GrowingVolumes/);
   Object.assign(parent.kubernetes.claimAt(0) ?? {}, { capacity: "2Ti" });
   await stage.round();
-  assert.match(condition(parent, "Ready"), /^False UpdatingShards.*hasn't grown/);
+  assert.match(condition(parent, "Ready"), /^False GrowingVolumes.*demo-s1-0 hasn't grown/);
 });

@@ -114,6 +114,7 @@ export function findShardProgress(sharding: ShardingFacts, replicas: number): Pr
   const message = [...changes, ...busy.map((one) => about(one, describeWork(one)))].join("; ");
   if (changes.length > 0) return { status: "True", reason: "Resharding", message };
   if (busy.length === 0) return null;
+  if (busy.every(isGrowing)) return { status: "True", reason: "GrowingVolumes", message };
   const isPaused = busy.every((one) => reportOf(one, "Progressing")?.reason === "RollPaused");
   return isPaused
     ? { status: "False", reason: "RollPaused", message }

@@ -4,6 +4,7 @@ import type { StoreAction } from "../action.ts";
 import { type Facts, leaderOf } from "../facts/facts.ts";
 import type { MemberFact } from "../facts/members.ts";
 import { conditionOf } from "../status/condition.ts";
+import { areMembersSettled } from "../status/reasons.ts";
 
 /**
  * Moves a shard's Raft leadership to a Kubernetes node that hosts fewer leaders. Only the leaders
@@ -11,7 +12,7 @@ import { conditionOf } from "../status/condition.ts";
  */
 export function spreadLeader(facts: Facts, parent: KVCluster | undefined): readonly StoreAction[] {
   const leader = leaderOf(facts);
-  const isQuiet = conditionOf(parent?.status, "Progressing")?.reason === "AsSpecified";
+  const isQuiet = areMembersSettled(conditionOf(parent?.status, "Progressing")?.reason);
   if (leader === null || !isQuiet) return [];
   const lower = parent?.status?.sharding?.shards.slice(0, facts.spec.shardOf?.number) ?? [];
   const leadersAt = ({ instance }: MemberFact): number =>

@@ -103,8 +103,7 @@ function conditionsOf(
     ({ grace }) => grace === undefined || hasLasted(history, grace),
   );
   const own = findProgressing(facts, sources);
-  const isDone = own.status === "False" && ["AsSpecified", "Hibernated"].includes(own.reason);
-  const progressing = (isDone && shardProgress) || own;
+  const progressing = storeProgress(own, shardProgress);
   const ready = findReady(available, progressing);
   const obstacles =
     ready.status === "True" ? [] : findObstacles(problems, outcome, restartedAtOf(facts));
@@ -131,6 +130,19 @@ function conditionsOf(
       ...suspected.flatMap(({ grace }) => grace?.symptom ?? []),
     ]),
   };
+}
+
+/** Chooses between the progress of shard 0 and that of the other shards. */
+function storeProgress(
+  own: Finding<ProgressingReason>,
+  others: Finding<ProgressingReason> | null,
+): Finding<ProgressingReason> {
+  if (others === null) return own;
+  if (own.reason === "GrowingVolumes") {
+    return others.status === "True" && others.reason !== own.reason ? others : own;
+  }
+  const isDone = own.status === "False" && ["AsSpecified", "Hibernated"].includes(own.reason);
+  return isDone ? others : own;
 }
 
 function blockedOf({ pending }: StepsOutcome): readonly string[] {
