@@ -107,7 +107,7 @@ function conditionsOf(
   const ready = findReady(available, progressing);
   const obstacles =
     ready.status === "True" ? [] : findObstacles(problems, outcome, restartedAtOf(facts));
-  const hasWork = ready.status !== "True" && !isDone;
+  const hasWork = ready.status !== "True" && !isDone(own);
   const stalled = (hasWork ? findStalledWork : findStalled)(obstacles, history);
   const isStalled = stalled.finding.status === "True";
   return {
@@ -132,6 +132,10 @@ function conditionsOf(
   };
 }
 
+function isDone({ status, reason }: Finding<ProgressingReason>): boolean {
+  return status === "False" && ["AsSpecified", "Hibernated"].includes(reason);
+}
+
 /** Chooses between the progress of shard 0 and that of the other shards. */
 function storeProgress(
   own: Finding<ProgressingReason>,
@@ -141,8 +145,7 @@ function storeProgress(
   if (own.reason === "GrowingVolumes") {
     return others.status === "True" && others.reason !== own.reason ? others : own;
   }
-  const isDone = own.status === "False" && ["AsSpecified", "Hibernated"].includes(own.reason);
-  return isDone ? others : own;
+  return isDone(own) ? others : own;
 }
 
 function blockedOf({ pending }: StepsOutcome): readonly string[] {
