@@ -230,7 +230,7 @@ function pendingUpgrade({ to, awaited }: PendingChange): Finding {
     severity: "advice",
     message: `Feature version ${to} isn't enabled yet`,
     impact: `It isn't supported by ${awaited.join(", ")}.`,
-    remedy: 
+    remedy:
       "Upgrade these members to the version that the others run, and remove their setting " +
       "replica.featureVersionMax.",
   };
