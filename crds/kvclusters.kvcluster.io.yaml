@@ -65,16 +65,17 @@ spec:
             - rule: "!self.metadata.name.endsWith('-peers')"
               message: "metadata.name must not end in -peers: the Service NAME-peers of another KVCluster would
                 have the same name"
-            - rule: "!has(self.status) || !has(self.status.clusterId) || self.spec.bootstrap ==
-                oldSelf.spec.bootstrap || (!has(self.spec.bootstrap.restore) &&
-                has(oldSelf.spec.bootstrap.restore.archive) && !(has(self.status.sharding) &&
-                has(self.status.sharding.unrestored)))"
-              message: "spec.bootstrap is used only when the store is created: put the former value back (to
-                restore a backup, create a new KVCluster)"
-            - rule: has(self.spec.shardOf) || (has(self.status) && has(self.status.clusterId)) ||
-                !(has(oldSelf.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive)
-                && oldSelf.spec.bootstrap.restore.archive.follow) ||
-                (has(self.spec.bootstrap.restore) && has(self.spec.bootstrap.restore.archive) &&
+            - rule: "!has(self.status) || !has(self.status.clusterId) || !has(self.status.sharding) ||
+                !has(self.status.sharding.unrestored) || self.spec.bootstrap ==
+                oldSelf.spec.bootstrap"
+              message: "spec.bootstrap can't change between the restores of two shards: wait until the store is
+                Ready, or delete the KVCluster and its volume claims to start over"
+            - rule: has(self.spec.shardOf) || (has(self.status) && (has(self.status.clusterId) ||
+                (!has(self.status.restore) && has(self.status.blocked) && 'RestoreBlocked' in
+                self.status.blocked))) || !(has(oldSelf.spec.bootstrap.restore) &&
+                has(oldSelf.spec.bootstrap.restore.archive) &&
+                oldSelf.spec.bootstrap.restore.archive.follow) || (has(self.spec.bootstrap.restore)
+                && has(self.spec.bootstrap.restore.archive) &&
                 self.spec.bootstrap.restore.archive.follow)
               message: "this standby would become a second primary: keep follow, and set
                 spec.bootstrap.restore.archive.promote"
@@ -217,8 +218,8 @@ spec:
                     - number
                 bootstrap:
                   type: object
-                  description: Used only when the store is created. Immutable afterwards, except that a finished
-                    restore from an archive can be removed.
+                  description: Used only when the store is created. Afterwards it's ignored, and can be changed or
+                    removed.
                   properties:
                     restore:
                       type: object
@@ -452,7 +453,8 @@ spec:
                               default: false
                             promote:
                               description: Starts a standby's nodes. `Planned` waits until the primary is demoted, and loses
-                                nothing. `Forced` loses the writes that aren't archived.
+                                nothing. `Forced` loses the writes that aren't archived. The
+                                annotation `kvcluster.io/promote` does the same.
                               type: string
                               enum:
                                 - Planned
@@ -768,6 +770,7 @@ spec:
                       type: object
                       description: Resources that the scheduler reserves.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -781,6 +784,7 @@ spec:
                       type: object
                       description: Maximum resources of the container.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -1665,6 +1669,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyPeer`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     egress:
                       type: array
                       description: "Left out: the policy doesn't restrict what nodes connect to. A list, also an empty
@@ -1676,6 +1681,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyEgressRule`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                   default:
                     enabled: true
                     clients: []
@@ -1753,10 +1759,12 @@ spec:
                   type: object
                   description: "Settings of the nodes, by the names of their own configuration. Left out: the node's
                     defaults. A change rolls the pods."
+                  nullable: true
                   properties:
                     limits:
                       type: object
                       description: Limits of requests.
+                      nullable: true
                       properties:
                         keyBytesMax:
                           type: integer
@@ -1809,6 +1817,7 @@ spec:
                     storage:
                       type: object
                       description: Caches of each node. Their defaults follow from the memory limit.
+                      nullable: true
                       properties:
                         blockCacheBytes:
                           type: integer
@@ -1831,6 +1840,7 @@ spec:
                     compaction:
                       type: object
                       description: How much history the store keeps.
+                      nullable: true
                       properties:
                         retentionRevisions:
                           type: integer
@@ -1871,6 +1881,7 @@ spec:
                     auth:
                       type: object
                       description: Tokens.
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: "!has(self.tokenLifetimeMaxMs) || self.tokenLifetimeMaxMs == 0 || self.tokenLifetimeMaxMs >=
                             600000"
@@ -1893,6 +1904,7 @@ spec:
                     audit:
                       type: object
                       description: The log of what clients did. Without `file`, there is none.
+                      nullable: true
                       properties:
                         file:
                           description: "`-`: standard output. The other one is on the node's volume."
@@ -1955,6 +1967,7 @@ spec:
                       type: object
                       description: Labels that a Kubernetes node must have.
                       maxProperties: 32
+                      nullable: true
                       additionalProperties:
                         type: string
                         maxLength: 63
@@ -1962,6 +1975,7 @@ spec:
                       type: object
                       description: "`Affinity`. Left out: nodes are spread over hosts."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     tolerations:
                       type: array
                       description: Taints that are tolerated.
@@ -1971,6 +1985,7 @@ spec:
                         type: object
                         description: A `Toleration`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     topologySpreadConstraints:
                       type: array
                       description: "Instead of the operator's: spread over zones and hosts where possible."
@@ -1980,6 +1995,7 @@ spec:
                         type: object
                         description: A `TopologySpreadConstraint`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     priorityClassName:
                       type: string
                       description: Priority class of the pods.
@@ -2015,10 +2031,12 @@ spec:
                       description: "`PodSecurityContext`, instead of the operator's. `{}` sets nothing, so that the
                         platform chooses user and group, as OpenShift does."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     containerSecurityContext:
                       type: object
                       description: "`SecurityContext` of the node's container, instead of the operator's."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     env:
                       type: array
                       description: Additional environment variables of the node's container.
@@ -2322,9 +2340,7 @@ spec:
                       type: array
                       description: All shards.
                       maxItems: 16
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - name
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:
@@ -2349,6 +2365,10 @@ spec:
                           available:
                             type: boolean
                             description: Whether it's up. To serve keys, it also needs shard 0.
+                          rolledBackId:
+                            type: string
+                            description: Its cluster ID, if shard 0 reports it as rolled back.
+                            maxLength: 253
                           ranges:
                             type: integer
                             description: Key ranges that it owns.
@@ -2410,6 +2430,34 @@ spec:
                         description: Number of a shard.
                         minimum: 0
                         format: int64
+                    restoreTime:
+                      type: string
+                      description: Identifies the unfinished restore of all shards.
+                      maxLength: 253
+                    restoreRequest:
+                      type: string
+                      description: Hash of the settings of that restore.
+                      maxLength: 253
+                    transient:
+                      type: array
+                      description: Shards that are starting or leaving. A recreated parent deletes their objects if the
+                        store doesn't have them.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          number:
+                            type: integer
+                            description: Number of the shard.
+                            minimum: 0
+                            format: int64
+                          clusterId:
+                            type: string
+                            description: Its cluster ID, once it has one.
+                            maxLength: 253
+                        required:
+                          - number
                   required:
                     - ready
                     - mapVersion
@@ -2623,9 +2671,7 @@ spec:
                       type: array
                       description: The other keys of the key ring.
                       maxItems: 256
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - id
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 613961890fde1c378c9c4abb2e6f72a7
+# chart 91896e7dff583dc08289140e8f37e839
 ---
 apiVersion: v1
 kind: Namespace
@@ -22,6 +22,7 @@ metadata:
     app.kubernetes.io/part-of: kvcluster
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: kvcluster-operator
@@ -356,9 +357,9 @@ spec:
               message: "only the operator sets spec.shardOf: set spec.sharding on the parent instead"
             - rule: "!self.metadata.name.endsWith('-peers')"
               message: "metadata.name must not end in -peers: the Service NAME-peers of another KVCluster would have the same name"
-            - rule: "!has(self.status) || !has(self.status.clusterId) || self.spec.bootstrap == oldSelf.spec.bootstrap || (!has(self.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive) && !(has(self.status.sharding) && has(self.status.sharding.unrestored)))"
-              message: "spec.bootstrap is used only when the store is created: put the former value back (to restore a backup, create a new KVCluster)"
-            - rule: has(self.spec.shardOf) || (has(self.status) && has(self.status.clusterId)) || !(has(oldSelf.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive) && oldSelf.spec.bootstrap.restore.archive.follow) || (has(self.spec.bootstrap.restore) && has(self.spec.bootstrap.restore.archive) && self.spec.bootstrap.restore.archive.follow)
+            - rule: "!has(self.status) || !has(self.status.clusterId) || !has(self.status.sharding) || !has(self.status.sharding.unrestored) || self.spec.bootstrap == oldSelf.spec.bootstrap"
+              message: "spec.bootstrap can't change between the restores of two shards: wait until the store is Ready, or delete the KVCluster and its volume claims to start over"
+            - rule: has(self.spec.shardOf) || (has(self.status) && (has(self.status.clusterId) || (!has(self.status.restore) && has(self.status.blocked) && 'RestoreBlocked' in self.status.blocked))) || !(has(oldSelf.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive) && oldSelf.spec.bootstrap.restore.archive.follow) || (has(self.spec.bootstrap.restore) && has(self.spec.bootstrap.restore.archive) && self.spec.bootstrap.restore.archive.follow)
               message: "this standby would become a second primary: keep follow, and set spec.bootstrap.restore.archive.promote"
           properties:
             apiVersion:
@@ -491,7 +492,7 @@ spec:
                     - number
                 bootstrap:
                   type: object
-                  description: Used only when the store is created. Immutable afterwards, except that a finished restore from an archive can be removed.
+                  description: Used only when the store is created. Afterwards it's ignored, and can be changed or removed.
                   properties:
                     restore:
                       type: object
@@ -707,7 +708,7 @@ spec:
                               description: "Be a standby: keep applying the archive, and start no nodes."
                               default: false
                             promote:
-                              description: Starts a standby's nodes. `Planned` waits until the primary is demoted, and loses nothing. `Forced` loses the writes that aren't archived.
+                              description: Starts a standby's nodes. `Planned` waits until the primary is demoted, and loses nothing. `Forced` loses the writes that aren't archived. The annotation `kvcluster.io/promote` does the same.
                               type: string
                               enum:
                                 - Planned
@@ -1003,6 +1004,7 @@ spec:
                       type: object
                       description: Resources that the scheduler reserves.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -1016,6 +1018,7 @@ spec:
                       type: object
                       description: Maximum resources of the container.
                       maxProperties: 16
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
                           message: each value must be a quantity such as 500m, 2 or 1Gi
@@ -1831,6 +1834,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyPeer`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     egress:
                       type: array
                       description: "Left out: the policy doesn't restrict what nodes connect to. A list, also an empty one: nodes reach each other, DNS, and what the list allows. Set it where another policy denies egress. It has to allow the bucket of `spec.backup`."
@@ -1840,6 +1844,7 @@ spec:
                         type: object
                         description: A `NetworkPolicyEgressRule`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                   default:
                     enabled: true
                     clients: []
@@ -1914,10 +1919,12 @@ spec:
                 settings:
                   type: object
                   description: "Settings of the nodes, by the names of their own configuration. Left out: the node's defaults. A change rolls the pods."
+                  nullable: true
                   properties:
                     limits:
                       type: object
                       description: Limits of requests.
+                      nullable: true
                       properties:
                         keyBytesMax:
                           type: integer
@@ -1970,6 +1977,7 @@ spec:
                     storage:
                       type: object
                       description: Caches of each node. Their defaults follow from the memory limit.
+                      nullable: true
                       properties:
                         blockCacheBytes:
                           type: integer
@@ -1992,6 +2000,7 @@ spec:
                     compaction:
                       type: object
                       description: How much history the store keeps.
+                      nullable: true
                       properties:
                         retentionRevisions:
                           type: integer
@@ -2030,6 +2039,7 @@ spec:
                     auth:
                       type: object
                       description: Tokens.
+                      nullable: true
                       x-kubernetes-validations:
                         - rule: "!has(self.tokenLifetimeMaxMs) || self.tokenLifetimeMaxMs == 0 || self.tokenLifetimeMaxMs >= 600000"
                           message: "tokenLifetimeMaxMs must be 0 or at least 600000: the operator and service accounts have tokens that live for minutes"
@@ -2049,6 +2059,7 @@ spec:
                     audit:
                       type: object
                       description: The log of what clients did. Without `file`, there is none.
+                      nullable: true
                       properties:
                         file:
                           description: "`-`: standard output. The other one is on the node's volume."
@@ -2106,6 +2117,7 @@ spec:
                       type: object
                       description: Labels that a Kubernetes node must have.
                       maxProperties: 32
+                      nullable: true
                       additionalProperties:
                         type: string
                         maxLength: 63
@@ -2113,6 +2125,7 @@ spec:
                       type: object
                       description: "`Affinity`. Left out: nodes are spread over hosts."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     tolerations:
                       type: array
                       description: Taints that are tolerated.
@@ -2122,6 +2135,7 @@ spec:
                         type: object
                         description: A `Toleration`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     topologySpreadConstraints:
                       type: array
                       description: "Instead of the operator's: spread over zones and hosts where possible."
@@ -2131,6 +2145,7 @@ spec:
                         type: object
                         description: A `TopologySpreadConstraint`.
                         x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-map-type: atomic
                     priorityClassName:
                       type: string
                       description: Priority class of the pods.
@@ -2163,10 +2178,12 @@ spec:
                       type: object
                       description: "`PodSecurityContext`, instead of the operator's. `{}` sets nothing, so that the platform chooses user and group, as OpenShift does."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     containerSecurityContext:
                       type: object
                       description: "`SecurityContext` of the node's container, instead of the operator's."
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                     env:
                       type: array
                       description: Additional environment variables of the node's container.
@@ -2464,9 +2481,7 @@ spec:
                       type: array
                       description: All shards.
                       maxItems: 16
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - name
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:
@@ -2491,6 +2506,10 @@ spec:
                           available:
                             type: boolean
                             description: Whether it's up. To serve keys, it also needs shard 0.
+                          rolledBackId:
+                            type: string
+                            description: Its cluster ID, if shard 0 reports it as rolled back.
+                            maxLength: 253
                           ranges:
                             type: integer
                             description: Key ranges that it owns.
@@ -2552,6 +2571,33 @@ spec:
                         description: Number of a shard.
                         minimum: 0
                         format: int64
+                    restoreTime:
+                      type: string
+                      description: Identifies the unfinished restore of all shards.
+                      maxLength: 253
+                    restoreRequest:
+                      type: string
+                      description: Hash of the settings of that restore.
+                      maxLength: 253
+                    transient:
+                      type: array
+                      description: Shards that are starting or leaving. A recreated parent deletes their objects if the store doesn't have them.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          number:
+                            type: integer
+                            description: Number of the shard.
+                            minimum: 0
+                            format: int64
+                          clusterId:
+                            type: string
+                            description: Its cluster ID, once it has one.
+                            maxLength: 253
+                        required:
+                          - number
                   required:
                     - ready
                     - mapVersion
@@ -2764,9 +2810,7 @@ spec:
                       type: array
                       description: The other keys of the key ring.
                       maxItems: 256
-                      x-kubernetes-list-type: map
-                      x-kubernetes-list-map-keys:
-                        - id
+                      x-kubernetes-list-type: atomic
                       items:
                         type: object
                         properties:
@@ -3087,6 +3131,7 @@ rules:
       - get
       - create
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:
@@ -3116,6 +3161,7 @@ rules:
       - watch
       - create
       - patch
+      - delete
   - apiGroups:
       - policy
     resources:
@@ -3174,6 +3220,7 @@ rules:
       - list
       - create
       - patch
+      - delete
   - apiGroups:
       - events.k8s.io
     resources:

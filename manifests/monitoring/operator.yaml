@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 613961890fde1c378c9c4abb2e6f72a7
+# chart 91896e7dff583dc08289140e8f37e839
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

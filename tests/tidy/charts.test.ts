@@ -55,7 +55,8 @@ function leavesOf(values: unknown, prefix = ""): string[] {
 
 test("each value of the operator's chart has a default and a place in the schema", () => {
   const { schema, defaults } = readValues();
-  const values = [...valuesOf(schema, defaults)].filter(({ path }) => path !== "global");
+  const ofParent = ["global", "enabled"];
+  const values = [...valuesOf(schema, defaults)].filter(({ path }) => !ofParent.includes(path));
   assertNone(values.flatMap((v) => (v.fallback === undefined ? [`no default: ${v.path}`] : [])));
   const known = values.map(({ path }) => path);
   const isKnown = (leaf: string): boolean => known.some((k) => `${leaf}.`.startsWith(`${k}.`));
@@ -101,7 +102,7 @@ test("each of the operator's RBAC rules names one kind, with no wildcard or bulk
     assert.deepEqual([rule.apiGroups.length, rule.resources.length], [1, 1]);
   }
   const verbs = rules.flatMap((rule) => (rule.resources[0] === "secrets" ? rule.verbs : []));
-  assert.deepEqual([...verbs].sort(), ["create", "get", "patch"]);
+  assert.deepEqual([...verbs].sort(), ["create", "delete", "get", "patch"]);
 });
 
 test("the operator's RBAC rules name the kinds that it reads and writes, and no others", () => {

@@ -7,7 +7,7 @@ import {
   ScriptedApiServer,
   wireObject,
 } from "../../testing/kube/scripted-api-server.ts";
-import { controllerRef, type KubeAction } from "../model/index.ts";
+import { controllerRef, type KubeAction, RESTORE_ANNOTATION } from "../model/index.ts";
 import type { KubePort } from "../reconcile/index.ts";
 import { Caches } from "./cache/caches.ts";
 import { OwnWrites } from "./cache/own-writes.ts";
@@ -342,11 +342,11 @@ function restore(name: string, clusterName: string): object {
   };
 }
 
-test("an uncached observation lists the StatefulSet, pods and claims from the API server, but never lists Secrets", async (t) => {
+test("an uncached observation lists the StatefulSet, Services, pods and claims from the API server, but never lists Secrets", async (t) => {
   const bench = await start(t);
   const looking = bench.port.observe(cluster, "fresh");
   const paths: string[] = [];
-  for (let i = 0; i < 12; i++) {
+  for (let i = 0; i < 13; i++) {
     const request = await bench.server.next();
     paths.push(request.path);
     const selector = request.query("labelSelector");
@@ -359,6 +359,10 @@ test("an uncached observation lists the StatefulSet, pods and claims from the AP
       request.reply(200, { metadata: { resourceVersion: "1" }, items });
     } else if (request.path.endsWith("/kvrestores")) {
       const items = [restore("b", "store"), restore("c", "other"), restore("a", "store")];
+      request.reply(200, { metadata: { resourceVersion: "1" }, items });
+    } else if (request.path.endsWith("/services")) {
+      assert.equal(selector, "kvcluster.io/cluster in (store)");
+      const items = [{ metadata: { ...Object(wireObject("store", "1")).metadata, labels } }];
       request.reply(200, { metadata: { resourceVersion: "1" }, items });
     } else if (request.path.endsWith("/statefulsets/store")) {
       const metadata = { ...Object(wireStatefulSet).metadata, labels };
@@ -386,7 +390,7 @@ test("an uncached observation lists the StatefulSet, pods and claims from the AP
   ]);
   assert.equal(view.statefulSet?.replicas, 2);
   assert.equal(view.restores.map(({ metadata }) => metadata.name).join(), "a,b");
-  assert.deepEqual([...view.children.keys()], ["StatefulSet/store"]);
+  assert.deepEqual([...view.children.keys()], ["Service/store", "StatefulSet/store"]);
   assert.deepEqual(
     view.pods.map(({ name }) => name),
     ["store-0", "store-1"],
@@ -435,4 +439,34 @@ test("the admin Secret is read by name, and is null until it exists", async (t) 
   assert.equal(request.path, `/api/v1/${SHOP}/secrets/store-auth`);
   request.reply(200, wireObject("store-auth", "1", { data: { "jwt-secret": base64("s3cret\n") } }));
   assert.equal(new TextDecoder().decode((await present) ?? undefined), "s3cret");
+});
+
+test("an uncached observation of a parent lists its shards' StatefulSets, pods and claims", async (t) => {
+  const bench = await start(t);
+  const sharding = { shards: 2, balance: true, retainSeconds: 10 };
+  const parent = { ...cluster, spec: { ...cluster.spec, sharding } };
+  const looking = bench.port.observe(parent, "fresh");
+  const labels = { "kvcluster.io/cluster": "store-s1", "app.kubernetes.io/instance": "store-s1" };
+  const annotations = { [RESTORE_ANNOTATION]: parent.metadata.creationTimestamp };
+  const names: Readonly<Record<string, string>> = {
+    statefulsets: "store-s1",
+    pods: "store-s1-0",
+    persistentvolumeclaims: "data-store-s1-0",
+  };
+  for (let i = 0; i < 18; i++) {
+    const request = await bench.server.next();
+    const plural = request.path.split("/").at(-1) ?? "";
+    const isOfShards = request.query("labelSelector")?.includes(" in (store-s1,store-s2,");
+    const { metadata } = Object(wireObject(names[plural] ?? "", "1"));
+    const items = isOfShards ? [{ metadata: { ...metadata, labels, annotations } }] : [];
+    if (request.url.search === "") request.reject(404, "NotFound");
+    else request.reply(200, { metadata: { resourceVersion: "1" }, items });
+  }
+  const [first, second] = (await looking).shards ?? [];
+  assert.partialDeepStrictEqual(first, {
+    children: [{ kind: "StatefulSet" }],
+    pods: [{ name: "store-s1-0" }],
+    claims: [{ name: "data-store-s1-0", isForRestore: true }],
+  });
+  assert.deepEqual([second?.children, second?.pods, second?.claims], [[], [], []]);
 });

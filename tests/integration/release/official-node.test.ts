@@ -105,7 +105,7 @@ test("a swapped Node.js archive is rejected, even if the checksums were edited t
 test("a release builds its executable from a verified Node, and rejects any other", async () => {
   const node = publish(readFileSync(await installFromNpm(HOST_PLATFORM)));
   const target = join(home, "release");
-  const options = { target, registry: null, url: null, privateKey: null };
+  const options = { target, registry: null, url: null, privateKey: null, architectures: [] };
   const release = (from: NodeDistribution): Promise<void> =>
     makeRelease({ ...options, executables: [HOST_PLATFORM], node: from });
   await assert.rejects(release({ ...node, trustedKeys: [stranger] }), /release keys/);

@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { createNamespace } from "../harness/admission.test-kit.ts";
 import { deleteDefinitions, mustRun, run } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
@@ -41,7 +42,7 @@ before(async () => {
   await reachKubernetes();
   hadDefinition = await exists(definition);
   if (hadDefinition) ownedBefore = await annotationsOf(definition);
-  for (const name of [namespace, watched]) await kubectl(["create", "namespace", name]);
+  for (const name of [namespace, watched]) await createNamespace(name);
 });
 
 after(async () => {
@@ -136,7 +137,9 @@ test("a cluster-wide operator may read Secrets by name, but not list them", asyn
   try {
     await getsRight(account, ["list", "kvclusters.kvcluster.io"], null);
     await getsRight(account, ["get", "secrets"], watched);
-    for (const verb of ["list", "watch", "update", "delete", "deletecollection"]) {
+    // Changing a Secret's owner needs this right, where the API server checks owner references.
+    await getsRight(account, ["delete", "secrets"], watched);
+    for (const verb of ["list", "watch", "update", "deletecollection"]) {
       assert.equal(await mayDo(account, [verb, "secrets"], null), false, verb);
     }
     for (const foreign of ["nodes", "roles.rbac.authorization.k8s.io", "deployments.apps"]) {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readValues, valuesOf } from "../../../scripts/charts/values-reference.ts";
 import { draw, isLong } from "../../budget.test-kit.ts";
+import { createNamespace } from "../harness/admission.test-kit.ts";
 import { deleteDefinitions, mustRun } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import {
@@ -27,7 +28,7 @@ let hadDefinition = true;
 
 before(async () => {
   await reachKubernetes();
-  await kubectl(["create", "namespace", namespace]);
+  await createNamespace(namespace);
   // A pod is admitted only if its service account exists, and a dry run doesn't create it.
   for (const account of ["trial-kvcluster-operator", "kvc-operator", "ours"]) {
     await kubectl(["create", "serviceaccount", account, "-n", namespace]);
@@ -56,6 +57,7 @@ const options: readonly (readonly string[])[] = [
   [`image.digest=${digest}`, `nodeImage.digest=${digest}`, "nodeImage.repository=a/c"],
   ["imagePullSecrets[0].name=a", "logLevel=debug", "priorityClassName=system-cluster-critical"],
   [`watchNamespaces={${namespace}}`],
+  ["watchOwnNamespace=true", "enabled=true", "global.imageRegistry=mirror.example"],
   ["crds.create=false", "rbac.aggregateToUserRoles=false"],
   ["rbac.create=false", "serviceAccount.create=false", "serviceAccount.name=default"],
   ["serviceAccount.name=ours", "serviceAccount.annotations.a=b"],
@@ -81,7 +83,7 @@ test("each value of the operator's chart is tested with a non-default setting", 
   const known = [...valuesOf(schema, defaults)].map(({ path }) => path);
   const tried = [...options.flat(), ...monitoringOptions];
   const isTried = (path: string): boolean => tried.some((value) => value.startsWith(path));
-  const missed = known.filter((path) => path !== "global" && !isTried(path));
+  const missed = known.filter((path) => !isTried(path));
   assert.deepEqual(missed, []);
 });
 
@@ -146,11 +148,7 @@ test("the chart requires image repositories, because there is no public default 
 });
 
 if (isLong) {
-  test("the chart's monitoring objects are accepted if their CRDs are installed", async (t) => {
-    if (!(await exists(["crd", "servicemonitors.monitoring.coreos.com"]))) {
-      t.skip("no prometheus-operator here: `lab addon prometheus` brings it");
-      return;
-    }
+  test("the chart's monitoring objects are accepted", async () => {
     const values = monitoringOptions;
     const text = await render({ helm: "helm", chart: operatorChart, namespace, values });
     assert.match(text, /runbook_url: https:\/\/wiki\.example\/runbooks\/KVClusterDegraded\.md/);

@@ -7,6 +7,7 @@ import { canonicalJson } from "../../desired/stable-hash.ts";
 import { paths } from "../../names.ts";
 import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
+import { whyHibernated } from "../facts/effective-spec.ts";
 import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
@@ -30,7 +31,7 @@ interface Verdict {
 }
 
 /**
- * Plans status updates for unfinished KVRestores, and lets at most one of them start.
+ * Plans status updates for KVRestores, and lets at most one of them start.
  * @param restores oldest first
  */
 export function planRequests(facts: Facts, restores: readonly KVRestore[]): readonly KubeAction[] {
@@ -39,16 +40,28 @@ export function planRequests(facts: Facts, restores: readonly KVRestore[]): read
   const actions: KubeAction[] = [];
   let running = facts.recovery?.request ?? null;
   for (const request of restores) {
-    const { phase } = request.status ?? {};
-    if (phase === "Succeeded" || phase === "Failed") continue;
-    const verdict = judge(facts, request, running);
-    if (verdict.reason === "Stopping") running = request;
-    const status = toStatus(request, verdict, facts.now);
+    let status = finalStatusOf(request);
+    if (status === null) {
+      const verdict = judge(facts, request, running);
+      if (verdict.reason === "Stopping") running = request;
+      status = toStatus(request, verdict, facts.now);
+    }
     if (canonicalJson(status) === canonicalJson(request.status ?? {})) continue;
     const { name, resourceVersion } = request.metadata;
     actions.push({ type: "writeRestoreStatus", name, resourceVersion, status });
   }
   return actions;
+}
+
+/**
+ * Returns the status of a finished KVRestore, or null if it's unfinished. An edit changes only its
+ * `observedGeneration`, which deployment tools would otherwise wait for forever.
+ */
+function finalStatusOf({ metadata, status }: KVRestore): KVRestoreStatus | null {
+  if (status?.phase !== "Succeeded" && status?.phase !== "Failed") return null;
+  const observedGeneration = metadata.generation;
+  const conditions = status.conditions?.map((one) => ({ ...one, observedGeneration }));
+  return { ...status, observedGeneration, ...(conditions && { conditions }) };
 }
 
 function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Verdict {
@@ -75,7 +88,7 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
 
 function admit(facts: Facts, request: KVRestore): Verdict {
   if (facts.cluster.spec.replicas === 0) {
-    const message = "spec.replicas is 0: start the nodes first; nothing was changed";
+    const message = `${whyHibernated(facts.cluster)}: start the nodes first; nothing was changed`;
     return { phase: "Failed", reason: "Hibernated", message };
   }
   const rejection = facts.isRolledBack ? null : checkQuorum(facts, request);
