@@ -4,16 +4,7 @@
  * scripts. The working tree is never changed.
  */
 import { execFileSync } from "node:child_process";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { applyEdit } from "../../simulation/mutants/mutated-copy.test-kit.ts";
@@ -58,23 +49,6 @@ function makeRoot(): string {
   return root;
 }
 
-/** Installs a tree's packages. If they're the same as the working tree's, it links to those. */
-function install(root: string): void {
-  const lockOf = (tree: string): string => readFileSync(join(tree, "package-lock.json"), "utf8");
-  if (lockOf(root) !== lockOf(workingTree)) {
-    run(root, "make", "install");
-    return;
-  }
-  const [from, to] = [join(workingTree, "node_modules"), join(root, "node_modules")];
-  mkdirSync(to);
-  for (const name of readdirSync(from).filter((one) => !one.startsWith("."))) {
-    // The workspaces' links are relative, and the native add-on is compiled into `rocksdb`.
-    if (name === "@kvcluster" || name === "rocksdb")
-      cpSync(join(from, name), join(to, name), { recursive: true, verbatimSymlinks: true });
-    else symlinkSync(join(from, name), join(to, name));
-  }
-}
-
 async function describe(name: Release["name"], root: string): Promise<Release> {
   const { FEATURE_VERSION } = await import(join(root, "node/src/kv/index.ts"));
   return { name, root, featureVersion: FEATURE_VERSION };
@@ -84,7 +58,7 @@ function checkOut(ref: string): Promise<Release> {
   const root = makeRoot();
   run(workingTree, "git", "archive", `--output=${join(root, "source.tar")}`, ref);
   run(root, "tar", "-xf", "source.tar");
-  install(root);
+  run(root, "make", "install");
   return describe("from", root);
 }
 
@@ -98,7 +72,7 @@ async function deriveNext(): Promise<Release> {
   }
   for (const edit of [...nextCommands, nextDeleteRange])
     await applyEdit(join(root, "node/src"), edit);
-  install(root);
+  run(root, "make", "install");
   return await describe("next", root);
 }
 
