@@ -12,7 +12,7 @@ import { type Settings, shippedProgram, type TestNode } from "../harness/node.te
 import { eventually, WAIT_MS } from "../harness/polling.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 import { hashesAgree } from "../harness/verify.test-kit.ts";
-import { describeOperation } from "../linearizability/operation.test-kit.ts";
+import { describeOperation, type Operation } from "../linearizability/operation.test-kit.ts";
 import { ProductClient } from "../linearizability/product-client.test-kit.ts";
 import { checkWorkload } from "../linearizability/read-back.test-kit.ts";
 import type { Workload } from "../linearizability/workload.test-kit.ts";
@@ -106,9 +106,22 @@ async function goBackTooLate({ store, load, older, newer }: Scene): Promise<void
   await load.progresses();
 }
 
+/** Whether a read was rightly rejected. The load sometimes asks for a revision in the future. */
+function readsFuture({ request, outcome, calledAt }: Operation, load: Workload): boolean {
+  if (outcome.type !== "failed" || outcome.code !== "REVISION_IN_FUTURE") return false;
+  const at = "at" in request ? request.at : null;
+  if (at === null || at <= load.base.revision) return false;
+  return !load.operations.some(({ outcome: other, returnedAt }) => {
+    if (other.type !== "ok" || returnedAt >= calledAt) return false;
+    return other.response.type === "written" && other.response.revision >= at;
+  });
+}
+
 async function verify({ store, load }: Scene): Promise<string> {
   await stopLoad(load);
-  const failed = load.operations.filter(({ outcome }) => outcome.type !== "ok");
+  const failed = load.operations.filter(
+    (one) => one.outcome.type !== "ok" && !readsFuture(one, load),
+  );
   assert.deepEqual(failed.map(describeOperation), []);
   const nodes = store.nodes.map((node) => new ProductClient(store.shard(0).client([node])));
   const { violations } = await checkWorkload(load, { nodes, others: store.client() });
