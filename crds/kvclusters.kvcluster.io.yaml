@@ -1870,6 +1870,7 @@ spec:
                     replica:
                       type: object
                       description: Replication.
+                      nullable: true
                       properties:
                         featureVersionMax:
                           type: integer

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 91896e7dff583dc08289140e8f37e839
+# chart 419b1f47c5046b5ba72e95fb7872e8c5
 ---
 apiVersion: v1
 kind: Namespace
@@ -2029,6 +2029,7 @@ spec:
                     replica:
                       type: object
                       description: Replication.
+                      nullable: true
                       properties:
                         featureVersionMax:
                           type: integer

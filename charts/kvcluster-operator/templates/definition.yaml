@@ -1736,6 +1736,7 @@ spec:
                     replica:
                       type: object
                       description: Replication.
+                      nullable: true
                       properties:
                         featureVersionMax:
                           type: integer

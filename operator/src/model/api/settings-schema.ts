@@ -100,7 +100,7 @@ export const settingsSchema = Type.Object(
             { max: 255 },
           ),
         },
-        { description: "Replication." },
+        { description: "Replication.", ...emptiable },
       ),
     ),
     auth: Type.Optional(

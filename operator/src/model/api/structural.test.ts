@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import Type from "typebox";
-import { isJsonObject, type Json, type JsonObject } from "./json.ts";
+import { isJsonObject, type Json, type JsonObject, objectIn } from "./json.ts";
 import { rootStructure } from "./schema.ts";
 import { structuralSchema } from "./structural.ts";
 
@@ -14,6 +14,17 @@ test("optional fields and fields with a default are not required", () => {
     }),
   );
   assert.deepEqual(schema["required"], ["a"]);
+});
+
+test("every group of settings may be null, which server-side apply leaves of an emptied one", () => {
+  const path = ["properties", "spec", "properties", "settings", "properties"];
+  const groups = path.reduce(objectIn, rootStructure);
+  const names = Object.keys(groups);
+  assert.ok(names.includes("replica"));
+  assert.deepEqual(
+    names.filter((name) => objectIn(groups, name)["nullable"] !== true),
+    [],
+  );
 });
 
 test("literals become an enum, records become additionalProperties, and integers get a format", () => {
