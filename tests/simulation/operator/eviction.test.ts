@@ -101,6 +101,32 @@ test("the member with the last copy of the data can't be evicted", async () => {
   assert.throws(() => stage.world.evict("demo-0"), REJECTED);
 });
 
+test("the last copies can't be evicted while one voter is blank and another one crashes", async () => {
+  const stage = await install();
+  crash(stage, [1]);
+  loseVolume(2)(stage.world);
+  await stage.passes(40);
+  for (const pod of ["demo-0", "demo-1"]) assert.throws(() => stage.world.evict(pod), REJECTED);
+});
+
+test("a store that was down when it hibernated has its budget back as soon as it wakes up", async () => {
+  const stage = await install();
+  const { world } = stage;
+  crash(stage, [1, 2]);
+  await stage.passes(30);
+  world.annotate({ "kvcluster.io/hibernate": "true" });
+  await stage.settle("hibernation");
+  world.annotate(undefined);
+  for (let pass = 0; pass < 10; pass += 1) {
+    await stage.pass();
+    assert.partialDeepStrictEqual(world.children.get("PodDisruptionBudget/demo"), {
+      spec: { maxUnavailable: 1, unhealthyPodEvictionPolicy: "IfHealthyBudget" },
+    });
+  }
+  world.evict("demo-0");
+  assert.throws(() => world.evict("demo-1"), REJECTED);
+});
+
 for (const obstacle of ["unschedulableFrom", "podsMax"] as const) {
   test(`new pods that never start (${obstacle}) don't use up the voters' budget`, async () => {
     const stage = await install();

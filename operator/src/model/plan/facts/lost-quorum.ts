@@ -42,6 +42,13 @@ function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: str
   return hasLasted({ live: cluster.status, now }, grace);
 }
 
+/** Whether there is no leader to replace the data that some voters, but not all, have lost. */
+export function lacksCopies(facts: Facts): boolean {
+  const voters = facts.members.filter(({ isVoter }) => isVoter);
+  const lost = voters.filter((voter) => whyDataIsGone(facts, voter) !== null);
+  return facts.leaderView === null && lost.length > 0 && lost.length < voters.length;
+}
+
 function namesOf(members: readonly Member[]): string {
   return members.map(({ name }) => name).join(", ");
 }

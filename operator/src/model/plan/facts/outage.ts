@@ -8,6 +8,7 @@ import { DEGRADED_AFTER_MS, STUCK_AFTER_MS } from "../limits.ts";
 import { conditionOf } from "../status/condition.ts";
 import type { Facts } from "./facts.ts";
 import { type Instance, isStuck } from "./instances.ts";
+import { COPIES_MISSING } from "./symptoms.ts";
 
 export function outageOf(facts: Facts): Outage {
   return { stuckPods: countStuckPods(facts), isDown: isDown(facts) };
@@ -36,6 +37,7 @@ function countStuckPods({
  */
 function isDown({ cluster, members, now }: Facts): boolean {
   if (conditionOf(cluster.status, "Available")?.reason === "RecoveryRequired") return false;
+  if (cluster.status?.symptoms?.some(({ name }) => name === COPIES_MISSING)) return false;
   const isIdle = ({ pod, claim }: Instance): boolean => {
     if (pod === null || claim?.phase !== "Bound" || claim.isDeleting) return false;
     const isPresent = pod.nodeName !== null && pod.deletingUntil === null && !pod.isKubeletSilent;

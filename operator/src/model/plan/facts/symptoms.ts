@@ -17,6 +17,9 @@ export interface Grace {
 /** The grace period for a running majority without a known leader. Elections take seconds. */
 export const leaderless: Grace = { symptom: "NoLeader", ms: STUCK_AFTER_MS };
 
+/** The symptom that a store without a leader has lost some copies of its data. */
+export const COPIES_MISSING = "CopiesMissing";
+
 /** Returns the ID by which the status tracks an unready pod whose node reports being ready. */
 export function podNotReady(pod: string): string {
   return `PodNotReady/${pod}`;

@@ -6,10 +6,11 @@ import { selectorLabels } from "../../names.ts";
 import { backupConditions, backupStatusOf } from "../archive/status.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { type Facts, leaderOf } from "../facts/facts.ts";
+import { lacksCopies } from "../facts/lost-quorum.ts";
 import type { MemberFact } from "../facts/members.ts";
 import { restartedAtOf } from "../facts/recreation.ts";
 import { missingOf, replacementsOf, replacingOf } from "../facts/replacement.ts";
-import { hasLasted, leaderless, recordSymptoms } from "../facts/symptoms.ts";
+import { COPIES_MISSING, hasLasted, leaderless, recordSymptoms } from "../facts/symptoms.ts";
 import { removalGrace } from "../sharding/children.ts";
 import { findShardProblems, findStoreAvailable } from "../sharding/conditions.ts";
 import { shardingStatusOf } from "../sharding/status.ts";
@@ -127,6 +128,7 @@ function conditionsOf(
       ...removed.map((shard) => removalGrace(shard).symptom),
       ...stalled.symptoms,
       ...(isLeaderless(facts) ? [leaderless.symptom] : []),
+      ...(lacksCopies(facts) ? [COPIES_MISSING] : []),
       ...suspected.flatMap(({ grace }) => grace?.symptom ?? []),
     ]),
   };
