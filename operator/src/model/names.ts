@@ -63,7 +63,7 @@ export const TLS_VOLUME = "node-tls";
 export const ARCHIVE_LABEL = "kvcluster.io/archive-of";
 /** Label on pods that write no member's volume, which the members' placement rules ignore. */
 export const TASK_LABEL = "kvcluster.io/task";
-/** Annotation on the pod that plans a restore: the hash of the spec's restore request. */
+/** Annotation on a restore's planning pod and its claim: identifies the spec's request. */
 export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";
 /** Annotation on the pods of a standby that is being promoted: the point to restore up to. */
 export const PLAN_ANNOTATION = "kvcluster.io/restore-plan";

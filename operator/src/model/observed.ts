@@ -192,6 +192,8 @@ export interface ObservedClaim {
   readonly hasDeletedOwner?: boolean;
   /** Whether the claim was created to restore this KVCluster's initial backup. */
   readonly isForRestore?: boolean;
+  /** Identifies the backup that the claim was created for (`restoreSourceOf`). */
+  readonly restoreSource?: string;
   /** The volume generation, parsed from the claim's name. Default: 1. */
   readonly generation?: number;
   /** Whether a recovery has replaced the claim. */

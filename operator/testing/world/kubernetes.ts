@@ -194,9 +194,9 @@ export class SimKubernetes {
   }
 
   /** Creates the first pod's volume claim ahead of the StatefulSet, to restore a backup into. */
-  createRestoreClaim(size: string, restoreId: string): void {
+  createRestoreClaim(size: string, restoreId: string, restoreSource = ""): void {
     const claim = this.#newClaim(0, size);
-    this.claims.push({ ...claim, capacity: size, isOwned: true, restoreId });
+    this.claims.push({ ...claim, capacity: size, isOwned: true, restoreId, restoreSource });
   }
 
   createSalvageClaim(
@@ -404,6 +404,7 @@ export class SimKubernetes {
           isDeleting: claim.isDeleting,
           isOwned: claim.isOwned,
           isForRestore: claim.restoreId === restoreId,
+          ...(claim.restoreSource ? { restoreSource: claim.restoreSource } : {}),
           generation: claim.generation,
           isSuperseded: claim.isSuperseded === true,
           ...(claim.salvage === undefined ? {} : { salvage: claim.salvage }),

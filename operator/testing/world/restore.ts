@@ -9,6 +9,7 @@ import {
   REQUEST_ANNOTATION,
   type RestoreOutcome,
 } from "../../src/model/index.ts";
+import { paths } from "../../src/model/names.ts";
 import { type Scene, Violation } from "./rules.ts";
 
 const RUNS_MS = 10_000;
@@ -36,7 +37,7 @@ function valueIn(args: readonly string[], flag: string): string | undefined {
 
 export class SimRestore {
   readonly archive: SimArchive = { shards: 0, isDemoted: false, error: null };
-  /** The restore plan that produced the data on the volume. */
+  /** The restore plan or the backup file that produced the data on the volume. */
   restoredWith: string | undefined;
   readonly #world: Scene;
   #pod: ToolPod<RestoreOutcome> | null = null;
@@ -81,9 +82,12 @@ export class SimRestore {
   }
 
   discardClaim(): void {
-    const claim = this.#world.kubernetes.claimAt(0);
-    if (claim?.restoreId === undefined || this.#pod !== null)
+    const { kubernetes, store } = this.#world;
+    const claim = kubernetes.claimAt(0);
+    if (claim?.restoreId === undefined || this.#pod !== null || kubernetes.statefulSet !== null)
       throw new Violation("a used claim is deleted");
+    // No node has run, so the restored store has never existed.
+    Object.assign(store, { clusterId: null, bootstraps: 0, members: [], leader: null });
     claim.isDeleting = true;
   }
 
@@ -93,7 +97,8 @@ export class SimRestore {
       planPod.outcome = this.#plan(planPod.args);
     }
     if (pod?.outcome.type !== "running" || now < pod.endsAt) return;
-    if (!pod.args.includes("--follow") || pod.plan !== undefined) pod.outcome = this.#end(pod.plan);
+    const source = pod.plan ?? pod.args.find((one) => one.startsWith(`${paths.backup}/`));
+    if (!pod.args.includes("--follow") || pod.plan !== undefined) pod.outcome = this.#end(source);
   }
 
   observe(): ObservedRestorePod | null {

@@ -29,6 +29,7 @@ export interface SimClaim {
   isOwned: boolean;
   /** Identifies the restore that the claim was created for, if any. */
   readonly restoreId?: string;
+  readonly restoreSource?: string;
   readonly generation: number;
   isSuperseded?: boolean;
   salvage?: NonNullable<ObservedClaim["salvage"]>;

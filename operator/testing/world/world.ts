@@ -20,6 +20,7 @@ import type {
 } from "../../src/model/index.ts";
 import {
   generationOfTemplate,
+  REQUEST_ANNOTATION,
   RESTART_ANNOTATION,
   RESTORE_ANNOTATION,
   SHARD_LABEL,
@@ -450,8 +451,9 @@ export class World {
     if (this.recovery.apply(object)) return;
     if (object.kind === "Pod") this.restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {
-      const restoreId = object.metadata.annotations?.[RESTORE_ANNOTATION] ?? "";
-      this.kubernetes.createRestoreClaim(sizeOf(object), restoreId);
+      const { [RESTORE_ANNOTATION]: id = "", [REQUEST_ANNOTATION]: source } =
+        object.metadata.annotations ?? {};
+      this.kubernetes.createRestoreClaim(sizeOf(object), id, source);
     } else this.#applyChild(object);
   }
 

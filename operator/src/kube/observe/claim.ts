@@ -9,6 +9,7 @@ import {
   type ObservedClaim,
   observeSavedStatus,
   ordinalOf,
+  REQUEST_ANNOTATION,
   RESTORE_ANNOTATION,
   recoveredAnnotations,
   restoreIdOf,
@@ -42,6 +43,7 @@ export function observeClaim(
   if (generation === null || ordinal === null) return null;
   const status = claim["status"];
   const requestedClass = claim.metadata.annotations?.[CLASS_ANNOTATION];
+  const restoreSource = claim.metadata.annotations?.[REQUEST_ANNOTATION];
   const storageClassName = textOf(at(claim, "spec", "storageClassName"));
   const phase = PHASES.find((one) => one === at(status, "phase")) ?? "Pending";
   const hasSource = SOURCES.some((field) => at(claim, "spec", field) != null);
@@ -60,6 +62,7 @@ export function observeClaim(
     isOwned: isOwnedBy(claim.metadata, owner),
     hasDeletedOwner: isOwnedByEarlier(claim.metadata, owner),
     isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === restoreId,
+    ...(restoreSource === undefined ? {} : { restoreSource }),
     generation,
     isSuperseded: claim.metadata.labels?.[SUPERSEDED_LABEL] === "true",
     ...salvageOf(claim),

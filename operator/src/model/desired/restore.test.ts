@@ -35,13 +35,17 @@ function named(list: unknown, name: string): Fields {
 
 test("the restore's claim is identical to the one that the StatefulSet would create", () => {
   const template = valueAt(childOf(inputs, "StatefulSet/store"), "spec", "volumeClaimTemplates");
-  const { metadata, spec } = buildRestoreClaim(inputs);
+  const { metadata, spec } = buildRestoreClaim(inputs, "hash");
   const [expected] = template as Fields[];
   assert.deepEqual(spec, valueAt(expected, "spec"));
   assert.deepEqual(metadata.labels, valueAt(expected, "metadata", "labels"));
   assert.equal(metadata.name, "data-store-0");
   const kept = valueAt(expected, "metadata", "annotations") as Fields;
-  assert.deepEqual(metadata.annotations, { ...kept, "kvcluster.io/restore-for": CLUSTER_UID });
+  assert.deepEqual(metadata.annotations, {
+    ...kept,
+    "kvcluster.io/restore-for": CLUSTER_UID,
+    "kvcluster.io/restore-request": "hash",
+  });
 });
 
 test("the restore pod uses the name of the node with ordinal 0, and has only the permissions and files that it needs", () => {

@@ -17,6 +17,7 @@ import {
   NAME_VARIABLE,
   paths,
   podName,
+  REQUEST_ANNOTATION,
   RESTORE_ANNOTATION,
   RESTORE_CONTAINER,
   restorePodLabels,
@@ -78,11 +79,11 @@ function sourceOf({ persistentVolumeClaim, http }: RestoreSpec): Source {
   };
 }
 
-/** The claim that a backup is restored to. */
-export function buildRestoreClaim({ cluster }: DesiredInputs): KubeObject {
+/** The claim that a backup is restored to. @param source identifies the backup */
+export function buildRestoreClaim({ cluster }: DesiredInputs, source: string): KubeObject {
   return buildFirstClaim(cluster, {
     generation: cluster.status?.volumeGeneration ?? 1,
-    annotations: { [RESTORE_ANNOTATION]: restoreIdOf(cluster) },
+    annotations: { [RESTORE_ANNOTATION]: restoreIdOf(cluster), [REQUEST_ANNOTATION]: source },
     owner: controllerRef(cluster),
   });
 }

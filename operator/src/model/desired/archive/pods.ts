@@ -111,6 +111,11 @@ export function restoreRequestOf(cluster: KVCluster): string | undefined {
   return restore && stableHash([restore.persistentVolumeClaim ?? null, restore.http?.url ?? null]);
 }
 
+/** Identifies the data that belongs on a restore's volume. A standby keeps its volume for good. */
+export function restoreSourceOf(cluster: KVCluster): string {
+  return archiveRestoreOf(cluster)?.follow ? "standby" : (restoreRequestOf(cluster) ?? "none");
+}
+
 /** Returns the time or revision to restore. An age counts back from the cluster's creation. */
 function pointOf(
   { metadata }: KVCluster,

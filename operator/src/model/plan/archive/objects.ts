@@ -4,6 +4,7 @@ import {
   buildArchiveRestorePod,
   buildFollowerPod,
   buildPlanPod,
+  restoreSourceOf,
 } from "../../desired/archive/pods.ts";
 import type { DesiredInputs } from "../../desired/inputs.ts";
 import { buildRestoreClaim } from "../../desired/restore.ts";
@@ -22,21 +23,23 @@ export function planArchiveObjects(
   work: ArchiveWork,
 ): readonly KubeAction[] {
   const { cluster, claims, planPod = null, restorePod, now } = observed;
+  // Delete an outdated claim only once its restore pod is gone and can't report success anymore.
+  if (work.isDiscarding && restorePod === null) {
+    return [...syncPod(planPod, null, now), ...discardClaims(observed)];
+  }
   const restore = archiveRestoreOf(cluster);
   if (restore === null || cluster.spec.replicas === 0) {
     return [planPod, restorePod].flatMap((pod) => syncPod(pod, null, now));
   }
   const { plan } = work;
   const planning = syncPod(planPod, work.isPlanning ? buildPlanPod(inputs, restore) : null, now);
-  // Delete an outdated claim only once its restore pod is gone and can't report success anymore.
-  if (work.isDiscarding && restorePod === null) return [...planning, ...discardClaims(observed)];
   const follower = work.isFollowing ? buildFollowerPod(inputs, restore) : null;
   if (plan !== undefined && restorePod !== null && canFinish(restorePod, follower)) {
     const { name: pod, uid, hasPlan } = restorePod;
     return hasPlan ? planning : [{ type: "promoteFollower", pod, uid, plan }, ...planning];
   }
   const pod = plan === undefined ? follower : buildArchiveRestorePod(inputs, restore, plan);
-  const claim = pod === null || claims.length > 0 ? [] : [create(buildRestoreClaim(inputs))];
+  const claim = pod === null || claims.length > 0 ? [] : [createRestoreClaim(inputs)];
   return [...planning, ...claim, ...syncPod(restorePod, pod, now)];
 }
 
@@ -71,11 +74,16 @@ export function syncPod(
 }
 
 function discardClaims({ cluster, claims }: Observed): readonly KubeAction[] {
-  return claims.map(({ name, uid }) => {
+  const own = claims.filter(({ isForRestore }) => isForRestore);
+  return own.map(({ name, uid }) => {
     const metadata = { namespace: cluster.metadata.namespace, name, uid };
     const object = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };
     return { type: "deleteChild", object, why: "its restore is outdated" };
   });
+}
+
+export function createRestoreClaim(inputs: DesiredInputs): KubeAction {
+  return create(buildRestoreClaim(inputs, restoreSourceOf(inputs.cluster)));
 }
 
 export function create(object: KubeObject): KubeAction {

@@ -15,7 +15,7 @@ import type { Observed, ObservedPlanPod, ObservedRestorePod } from "../../observ
 import { hasSharding, isShard } from "../../store.ts";
 import { inheritedStatus } from "../facts/recreation.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";
-import type { RestoreState } from "../recovery/restore-state.ts";
+import { DISCARDING, type RestoreState } from "../recovery/restore-state.ts";
 import { startErrors } from "../secrets/secrets.ts";
 import { conditionOf } from "../status/condition.ts";
 import { keyAdvice } from "./advice.ts";
@@ -101,8 +101,7 @@ function parentStateOf(observed: Observed, restore: ArchiveRestore): RestoreStat
   if (current?.plan === undefined) {
     const isUsed = claims.length > 0 || restorePod !== null;
     if (!isUsed || cluster.status?.restore?.mode === "Follow") return planning(observed, restore);
-    const why = "the spec has changed: discarding the unfinished restore";
-    return { type: "running", why, work: { isDiscarding: true } };
+    return DISCARDING;
   }
   const { shards = 1, mode, plan } = current;
   if (shards > 1 && !hasSharding(cluster)) {

@@ -83,7 +83,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
   const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
   // Hold back the StatefulSet until the backup is restored to the first node's volume.
-  const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
+  const isRestoring = wants.restore !== null || isRestoreUnrecorded(observed);
+  const isHeldBack = isRestoring || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
   const desired = desiredChildren({ ...inputs, cluster: withUsableBackup(observed, cluster) })
     .filter(isWanted)
@@ -116,6 +117,11 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
     problems: findObjectProblems(observed),
   };
 };
+
+/** Whether a restore has finished, but an edit of the spec would still discard it. */
+function isRestoreUnrecorded({ cluster, restorePod }: Observed): boolean {
+  return restorePod?.outcome.type === "restored" && cluster.status?.clusterId === undefined;
+}
 
 /** Reports whether these actions may change the StatefulSet's pod template. */
 export function touchesStatefulSet(actions: readonly KubeAction[]): boolean {

@@ -1,8 +1,9 @@
 /** Decides which responses to trust for the cluster ID, the leader and the members. */
 import type { ClusterStatus } from "@kvcluster/protocol";
 import { archiveRestoreOf, needsNewVolumes } from "../../desired/archive/location.ts";
-import { restoreRequestOf } from "../../desired/archive/pods.ts";
+import { restoreRequestOf, restoreSourceOf } from "../../desired/archive/pods.ts";
 import type { NodeView, Observed, ObservedClaim } from "../../observed.ts";
+import { isShard } from "../../store.ts";
 
 /** The cluster status that each participating node reported. */
 function statusesOf(nodes: readonly NodeView[]): readonly ClusterStatus[] {
@@ -58,9 +59,21 @@ function lastingOf(observed: Observed): readonly NodeView[] {
   return nodes.filter(({ pod }) => !names.has(pod));
 }
 
+/**
+ * Whether the restore's volume is for a backup that the spec no longer names, and no node has used
+ * it. It may hold that backup already, and the other shards would then restore a different one.
+ */
+export function hasOutdatedRestore({ cluster, claims, statefulSet }: Observed): boolean {
+  const isUsed = cluster.status?.clusterId !== undefined || statefulSet !== null;
+  if (isUsed || isShard(cluster) || claims.some((one) => one.savedStatus)) return false;
+  const source = claims.find((one) => one.isForRestore && !isBeingDeleted(one))?.restoreSource;
+  return source !== undefined && source !== restoreSourceOf(cluster);
+}
+
 /** Returns the cluster ID from a finished restore, which exists before any node runs. */
-function restoredId({ restorePod }: Observed): string | null {
-  return restorePod?.outcome.type === "restored" ? restorePod.outcome.clusterId : null;
+function restoredId(observed: Observed): string | null {
+  const outcome = observed.restorePod?.outcome;
+  return outcome?.type === "restored" && !hasOutdatedRestore(observed) ? outcome.clusterId : null;
 }
 
 export function storeViewsOf(observed: Observed): StoreViews {

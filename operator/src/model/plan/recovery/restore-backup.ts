@@ -6,15 +6,15 @@
 
 import { archiveRestoreOf } from "../../desired/archive/location.ts";
 import type { DesiredInputs } from "../../desired/inputs.ts";
-import { buildRestoreClaim, buildRestorePod } from "../../desired/restore.ts";
+import { buildRestorePod } from "../../desired/restore.ts";
 import { restorePodName } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
-import { create, planArchiveObjects, syncPod } from "../archive/objects.ts";
+import { createRestoreClaim, planArchiveObjects, syncPod } from "../archive/objects.ts";
 import { archiveStateOf } from "../archive/restore.ts";
-import { isBeingDeleted, resumesRestore } from "../facts/store-views.ts";
+import { hasOutdatedRestore, isBeingDeleted, resumesRestore } from "../facts/store-views.ts";
 import { startErrors } from "../secrets/secrets.ts";
-import type { RestoreState } from "./restore-state.ts";
+import { DISCARDING, type RestoreState } from "./restore-state.ts";
 
 /**
  * Returns the restore's state, or null if no backup is wanted or the store already exists.
@@ -23,6 +23,7 @@ import type { RestoreState } from "./restore-state.ts";
 export function restoreStateOf(observed: Observed, clusterId: string | null): RestoreState | null {
   const { cluster, statefulSet, claims, restorePod } = observed;
   if (clusterId !== null) return null;
+  if (hasOutdatedRestore(observed)) return DISCARDING;
   const archive = archiveRestoreOf(cluster);
   if (archive !== null) return archiveStateOf(observed, archive);
   if (statefulSet !== null || resumesRestore(observed)) return null;
@@ -79,6 +80,6 @@ export function planRestore(
   }
   if (state?.type !== "running" && state?.type !== "failed") return [];
   if (bootstrap.restore === undefined || replicas === 0) return [];
-  const newClaim = claims.length > 0 ? [] : [create(buildRestoreClaim(inputs))];
+  const newClaim = claims.length > 0 ? [] : [createRestoreClaim(inputs)];
   return [...newClaim, ...syncPod(restorePod, buildRestorePod(inputs, bootstrap.restore), now)];
 }

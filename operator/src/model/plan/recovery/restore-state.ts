@@ -23,3 +23,9 @@ export interface ArchiveWork {
   /** Whether to delete the restore's volume claim, as it may hold an outdated restore. */
   readonly isDiscarding?: boolean;
 }
+
+export const DISCARDING: RestoreState = {
+  type: "running",
+  why: "the spec has changed: discarding the unfinished restore",
+  work: { isDiscarding: true },
+};

@@ -97,7 +97,13 @@ function findMapProblems({ map, reported }: ShardingFacts): readonly Problem[] {
 
 /** Describes the progress of the shards other than 0, or returns null if all match their spec. */
 export function findShardProgress(sharding: ShardingFacts, replicas: number): Progress | null {
-  const { shards, map } = sharding;
+  const { shards, map, orphanedPods } = sharding;
+  if (replicas === 0 && orphanedPods.length > 0) {
+    const message =
+      `the pods ${orphanedPods.join(", ")} of a deleted parent's shards keep running: end the ` +
+      "hibernation until the store is Ready, so that the operator can adopt them";
+    return { status: "True", reason: "Hibernated", message };
+  }
   if (replicas === 0) {
     const names = shards.flatMap((one) => (isJoined(one) || one.cluster ? one.pods : []));
     const message = `waiting for ${names.map(({ name }) => name).join(", ")} to stop`;

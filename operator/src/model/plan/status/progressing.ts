@@ -60,9 +60,23 @@ function findPending(
   return { status, reason: first.reason, message: results.map((r) => r.message).join("; ") };
 }
 
-function findHibernation({ instances }: Facts): Progress {
-  const running = instances.filter(({ pod }) => pod !== null);
+/** Describes the work that a hibernated cluster has left, so that it doesn't count as Ready. */
+function describeUnfinished(facts: Facts): string | null {
+  const { spec, recovery, restore, inheritedId, sharding } = facts;
+  if (recovery !== null) return `waiting for KVRestore ${recovery.request.metadata.name}`;
+  const { restore: wanted } = spec.bootstrap;
+  const isStandby = wanted?.archive?.follow === true && wanted.archive.promote === undefined;
+  const hasData = restore === null || inheritedId !== null;
+  const isDone = hasData && (sharding?.unrestored.length ?? 0) === 0;
+  if (wanted === undefined || isStandby || isDone) return null;
+  return "the restore hasn't finished: keep spec.bootstrap, and end the hibernation";
+}
+
+function findHibernation(facts: Facts): Progress {
+  const running = facts.instances.filter(({ pod }) => pod !== null);
   const reason = "Hibernated";
+  const unfinished = describeUnfinished(facts);
+  if (unfinished !== null) return { status: "True", reason, message: unfinished };
   if (running.length === 0) return { status: "False", reason, message: "all nodes are stopped" };
   const names = running.map(({ name }) => name).join(", ");
   return { status: "True", reason, message: `waiting for ${names} to stop` };

@@ -71,9 +71,9 @@ test("the backup is restored into the first volume before there are nodes", () =
   assert.deepEqual(reasonsFor(first), ["NotBootstrapped", "Restoring", "AsExpected"]);
 });
 
-test("nodes start once the backup is restored, and the restore pod is deleted once that's recorded", () => {
+test("once the status records the restored backup, the nodes start and the restore pod is deleted", () => {
   const done = { ...ownClaim, restorePod: podWith(restored) };
-  assert.deepEqual(actionsFor(done), ["StatefulSet demo"]);
+  assert.deepEqual(actionsFor(done), []);
   const { status, statusEvents } = planFor(done);
   assert.equal(status.clusterId, CLUSTER_ID);
   const reported = statusEvents.find(({ reason }) => reason === "Restored")?.note;

@@ -1,0 +1,136 @@
+/** A restore, a promotion or a recovery is interrupted by an edit or by a hibernation. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
+import { clusterWith } from "../../../operator/testing/model/desired.ts";
+import { condition, installed, loseQuorum, ShardedStage, sharded } from "./shards.test-kit.ts";
+
+type Bootstrap = KVClusterSpec["bootstrap"];
+
+const small = { ...sharded(2), replicas: 1 };
+const s3 = { url: "s3://backups/other" };
+
+function file(path: string): Bootstrap {
+  const persistentVolumeClaim = { claimName: "backups", path };
+  return { restore: { persistentVolumeClaim, timeoutSeconds: 600 } };
+}
+
+function archive(fields: object): Bootstrap {
+  return clusterWith({ bootstrap: { restore: { archive: { s3, ...fields } } } }).spec.bootstrap;
+}
+
+function restoring(bootstrap: Bootstrap): ShardedStage {
+  const stage = new ShardedStage();
+  stage.restore(2, small);
+  stage.parent.restore.archive.shards = 2;
+  stage.parent.editSpec({ bootstrap });
+  return stage;
+}
+
+/** Runs until shard 0's volume has the backup, which the operator hasn't seen yet. */
+async function written(bootstrap: Bootstrap): Promise<ShardedStage> {
+  const stage = restoring(bootstrap);
+  await stage.until(() => stage.parent.restore.observe()?.outcome.type === "restored");
+  return stage;
+}
+
+async function hibernate(stage: ShardedStage): Promise<void> {
+  const { parent } = stage;
+  parent.annotate({ ...parent.cluster.metadata.annotations, "kvcluster.io/hibernate": "true" });
+  await stage.wait(2);
+}
+
+async function wake(stage: ShardedStage): Promise<void> {
+  const { parent } = stage;
+  parent.annotate({ ...parent.cluster.metadata.annotations, "kvcluster.io/hibernate": "false" });
+  await stage.settle();
+}
+
+const edits = [
+  ["a file to another", file("a"), file("b"), /\/b$/],
+  ["a file to an archive", file("a"), archive({ toRevision: 4 }), /^4 at/],
+  ["an archive to a file", archive({ toRevision: 5 }), file("b"), /\/b$/],
+  ["a revision to another", archive({ toRevision: 5 }), archive({ toRevision: 4 }), /^4 at/],
+] as const;
+
+for (const [name, before, after, expected] of edits) {
+  test(`all shards get the new backup if bootstrap changes from ${name} as shard 0 finishes`, async () => {
+    const stage = await written(before);
+    stage.parent.editSpec({ bootstrap: after });
+    await stage.settle();
+    for (const { restore } of stage.world.shards.slice(0, 2))
+      assert.match(restore.restoredWith ?? "", expected);
+  });
+}
+
+test("a new restore pod doesn't keep the backup that a deleted one has written", async () => {
+  const stage = await written(file("a"));
+  const { restore } = stage.parent;
+  restore.deletePod(restore.observe()?.uid ?? "");
+  stage.parent.editSpec({ bootstrap: file("b") });
+  await stage.settle();
+  assert.match(restore.restoredWith ?? "", /\/b$/);
+});
+
+test("a store doesn't start with a part of the backup if bootstrap is removed as shard 0 finishes", async () => {
+  const stage = await written(file("a"));
+  const claim = stage.parent.kubernetes.claimAt(0) ?? assert.fail();
+  stage.parent.editSpec({ bootstrap: {} });
+  await stage.until(() => claim.isDeleting || stage.parent.kubernetes.pods.length > 0);
+  assert.ok(claim.isDeleting);
+});
+
+const restores = {
+  "a restore from a file": file("a"),
+  "a restore from an archive": archive({}),
+  "a promotion": archive({ follow: true, promote: "Forced" }),
+};
+
+for (const [name, bootstrap] of Object.entries(restores)) {
+  test(`a store that hibernates during ${name} isn't Ready until that has finished`, async () => {
+    const stage = await written(bootstrap);
+    await hibernate(stage);
+    assert.match(condition(stage.parent, "Ready"), /^False Hibernated: .* keep spec.bootstrap/);
+    await wake(stage);
+    await hibernate(stage);
+    assert.match(condition(stage.parent, "Ready"), /^True Hibernated/);
+  });
+}
+
+test("a hibernated standby is Ready, unless it's to be promoted", async () => {
+  const stage = restoring(archive({ follow: true }));
+  await stage.until(() => condition(stage.parent, "Ready").startsWith("True Standby"));
+  await hibernate(stage);
+  assert.match(condition(stage.parent, "Ready"), /^True Hibernated/);
+  stage.parent.annotate({ "kvcluster.io/promote": "Forced" });
+  await hibernate(stage);
+  assert.match(condition(stage.parent, "Ready"), /^False Hibernated/);
+  await wake(stage);
+});
+
+test("a store that hibernates during a recovery isn't Ready while that uses the volumes", async () => {
+  const stage = await installed({ replicas: 3 });
+  const { parent } = stage;
+  loseQuorum(parent);
+  await stage.until(() => parent.recovery.observePods().length > 0);
+  parent.annotate({ "kvcluster.io/hibernate": "true" });
+  await stage.until(() => condition(parent, "Ready").startsWith("True"));
+  assert.equal(parent.recovery.commits, 1);
+  await wake(stage);
+});
+
+test("a parent that is recreated in hibernation isn't Ready while orphaned shards run", async () => {
+  const stage = await installed(small);
+  const { parent } = stage;
+  const { spec } = parent.cluster;
+  parent.orphan();
+  parent.create(spec);
+  // Shard 0 stops before it has confirmed the shard map.
+  parent.nodes.rejectsOperator = true;
+  await hibernate(stage);
+  parent.nodes.rejectsOperator = false;
+  assert.match(condition(parent, "Ready"), /^False Hibernated: the pods demo-s1-0 .* keep running/);
+  await wake(stage);
+  await hibernate(stage);
+  assert.match(condition(parent, "Ready"), /^True Hibernated/);
+});
