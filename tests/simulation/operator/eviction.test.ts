@@ -143,3 +143,27 @@ for (const obstacle of ["unschedulableFrom", "podsMax"] as const) {
     });
   });
 }
+
+for (const replicas of [3, 5]) {
+  test(`a budget that stuck pods have raised, and that can't be lowered, never costs ${replicas} replicas their quorum`, async () => {
+    const stage = await install();
+    const { world } = stage;
+    world.kubernetes.unschedulableFrom = 3;
+    world.editSpec({ replicas: 5 });
+    await stage.passes(18);
+    world.forbid = ({ kind }) => (kind === "PodDisruptionBudget" ? "denied by a policy" : null);
+    if (replicas === 3) world.editSpec({ replicas });
+    else world.kubernetes.unschedulableFrom = 5;
+    await stage.passes(20);
+    assert.match(conditionOf(stage, "Degraded").message, /denied by a policy/);
+    assert.throws(() => {
+      for (const { name } of world.store.voters()) {
+        world.evict(name);
+        assert.ok(2 * awayFrom(stage) < world.store.voters().length, `${name} was needed`);
+      }
+    }, REJECTED);
+    world.forbid = () => null;
+    await stage.settle("the policy is gone");
+    assert.equal(world.store.voters().length, replicas);
+  });
+}

@@ -59,7 +59,7 @@ export function createPlanner(
     const wants = { replicas, image, voters, outage: outageOf(facts), restore, recovery };
     const children = planChildren(observed, defaults, wants);
     const current = withoutStaleRevision(facts, touchesStatefulSet(children.actions));
-    const outcome = runSteps(current);
+    const outcome = runSteps({ ...current, isBudgetTooHigh: children.isBudgetTooHigh === true });
     const shards = planSharding(observed, facts, { outcome, children, image });
     const kept = imageToKeep(image, current);
     const status = statusOf(facts, {

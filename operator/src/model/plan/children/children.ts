@@ -13,6 +13,7 @@ import type { Outage } from "../../desired/inputs.ts";
 import { valueAt } from "../../desired/json.ts";
 import { additionsTo } from "../../desired/pod/additions.ts";
 import { mountErrors } from "../../desired/pod/volumes.ts";
+import { evictionsMax } from "../../desired/pod-disruption-budget.ts";
 import { describeMutation, isAccepted } from "../../desired/webhook-changes.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import type { Observed, ObservedClaim, OperatorDefaults } from "../../observed.ts";
@@ -63,6 +64,8 @@ export interface ChildrenPlan {
   readonly whyUnroutable?: string | null;
   /** Problems that Kubernetes reports about the KVCluster's objects, such as a Service. */
   readonly problems?: readonly Problem[];
+  /** Whether the disruption budget must be lowered before a member is added. */
+  readonly isBudgetTooHigh?: boolean;
 }
 
 export type ChildrenPlanner = (
@@ -78,7 +81,10 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   // Add no pods while someone else's object has a name that the operator needs, since they could
   // mount it. If the StatefulSet is missing, recreate it with the recorded number of nodes.
   const live = observed.statefulSet?.replicas ?? rememberedNodes(observed);
-  const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
+  const allowed = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
+  // The budget counts from the StatefulSet's replicas, so fewer of them would allow more evictions.
+  const isTooHigh = isBudgetTooHigh(observed, wants);
+  const replicas = isTooHigh ? Math.max(allowed, live) : allowed;
   const caCerts = caCertsToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
   const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
@@ -115,8 +121,25 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
     mutated: [...mutatedChildren(observed, desired), ...mutatedClaims(observed)],
     whyUnroutable: whyUnroutable(observed),
     problems: findObjectProblems(observed),
+    isBudgetTooHigh: isTooHigh,
   };
 };
+
+/**
+ * Whether the live disruption budget allows more evictions than the store survives, now and at its
+ * desired size. That lasts only if an update of the budget fails.
+ */
+function isBudgetTooHigh(observed: Observed, { voters, replicas, outage }: ChildrenWants): boolean {
+  const { cluster, children, mutations } = observed;
+  const key = `PodDisruptionBudget/${namesOf(cluster).podDisruptionBudget}`;
+  const budget = children.get(key);
+  const size = cluster.spec.replicas;
+  if (budget === undefined || !isOurs(observed, budget) || mutations.has(key)) return false;
+  const live = valueAt(budget, "spec", "maxUnavailable");
+  if (typeof live !== "number" || replicas === 0) return false;
+  const limits = [evictionsMax(voters, size, outage?.stuckPods), evictionsMax(size, size)];
+  return limits.every((limit) => typeof limit === "number" && live > limit);
+}
 
 /** Whether a restore has finished, but an edit of the spec would still discard it. */
 function isRestoreUnrecorded({ cluster, restorePod }: Observed): boolean {

@@ -99,6 +99,8 @@ export interface Facts {
   readonly recovery: Recovery | null;
   /** Why the operator has paused all changes to this KVCluster. Null if it hasn't. */
   readonly whyPaused: string | null;
+  /** Whether the disruption budget must be lowered before a member is added. */
+  readonly isBudgetTooHigh?: boolean;
   /** The facts about the shards. Null unless the cluster is the parent of a sharded store. */
   readonly sharding: ShardingFacts | null;
 }

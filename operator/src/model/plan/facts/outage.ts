@@ -14,14 +14,10 @@ export function outageOf(facts: Facts): Outage {
   return { stuckPods: countStuckPods(facts), isDown: isDown(facts) };
 }
 
-function countStuckPods({
-  cluster,
-  instances,
-  rejectedPods,
-  members,
-  replicas,
-  now,
-}: Facts): number {
+function countStuckPods(facts: Facts): number {
+  const { cluster, instances, rejectedPods, members, now } = facts;
+  // Leave out the pods that the spec no longer wants, because the StatefulSet is about to shrink.
+  const replicas = Math.min(facts.replicas, facts.spec.replicas);
   const stuck = new Set([
     ...instances.flatMap(({ pod }) => (pod !== null && isStuck(pod, now) ? [pod.name] : [])),
     ...rejectedPods.flatMap(({ name, since }) => (now - since > DEGRADED_AFTER_MS ? [name] : [])),

@@ -22,6 +22,8 @@ export const scaleUp: Step = (facts) => {
   const task = `${quorum.voters} of ${spec.replicas} nodes are voters`;
   if (leaderView === null)
     return { type: "wait", reason, message: `${task}; waiting for a leader` };
+  if (facts.isBudgetTooHigh === true)
+    return { type: "wait", reason, message: `${task}; lowering the disruption budget first` };
   const blank = facts.instances.find(
     (instance) => missing.includes(instance.name) && isReadyToJoin(instance),
   );
