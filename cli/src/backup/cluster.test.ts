@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { ShardBackupStatus } from "@kvcluster/client";
 import { startBackend } from "../../../client/testing/http/backend.ts";
 import { kv } from "../../testing/cli.ts";
+import { fakeKubectl, store as kvCluster, responsesFor } from "../../testing/kubectl.ts";
 
 const healthy: ShardBackupStatus = {
   ...{ shard: 0, clusterId: "c", isEnabled: true, isListed: true, isRestorable: true },
@@ -83,4 +84,37 @@ test("kv backup now fails if the uploaded backup is missing when the archive is 
   const { code, out, err } = await run("backup now", responses);
   assert.deepEqual([code, out], [1, ""]);
   assert.match(err, /the archive lost it/);
+});
+
+test("kubectl kv replace-recovery-key prints the new spec.backup.recoveryKeys, and doesn't edit the spec", async () => {
+  const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+  const node = await startBackend("store-1");
+  let timeMs = 0;
+  node.behaviour = (_, response) => {
+    timeMs += 1;
+    const fullBackups = [{ revision: 9, timeMs, bytes: 1 }];
+    const runningFull = node.received.at(-1)?.endsWith("/full")
+      ? { bytes: 0, totalBytes: 1 }
+      : null;
+    const shard = { ...healthy, keysNeeded: ["new"], fullBackups, runningFull };
+    response.end(JSON.stringify({ ...store, shards: [shard] }));
+  };
+  // An earlier run has changed the key ring, so the name of the new encryption key is known.
+  const replacedRecoveryKeys = { age1leaked: recipient };
+  const ring = { version: 1, active: "new", keys: { new: "secret" }, replacedRecoveryKeys };
+  const spec = { backup: { recoveryKeys: ["age1leaked", "age1other"] } };
+  const { plugin, calls } = fakeKubectl({
+    ...responsesFor(new URL(node.url).port),
+    "get kvclusters.kvcluster.io store": { out: { ...kvCluster, spec } },
+    "get secret store-keyring": { out: { data: { "key-ring.json": btoa(JSON.stringify(ring)) } } },
+  });
+  const command = ["replace-recovery-key", "store", recipient];
+  const { code, out, err } = await plugin(command);
+  assert.equal(code, 0, err);
+  assert.ok(out.includes(`Now set spec.backup.recoveryKeys to [${recipient}, age1other] in`), out);
+  assert.deepEqual(JSON.parse((await plugin([...command, "--output=json"])).out), {
+    ...{ encryptionKey: "new", revision: 9, recipient },
+    recoveryKeys: [recipient, "age1other"],
+  });
+  assert.doesNotMatch(calls().join(), /patch|replace|apply/);
 });
