@@ -2455,7 +2455,7 @@ spec:
                             format: int64
                           clusterId:
                             type: string
-                            description: Its cluster ID, once it has one.
+                            description: Its cluster ID, if it is leaving.
                             maxLength: 253
                         required:
                           - number

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 419b1f47c5046b5ba72e95fb7872e8c5
+# chart 761aba81eae3d41a2dec6f4d609e0e74
 ---
 apiVersion: v1
 kind: Namespace
@@ -2595,7 +2595,7 @@ spec:
                             format: int64
                           clusterId:
                             type: string
-                            description: Its cluster ID, once it has one.
+                            description: Its cluster ID, if it is leaving.
                             maxLength: 253
                         required:
                           - number

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 419b1f47c5046b5ba72e95fb7872e8c5
+# chart 761aba81eae3d41a2dec6f4d609e0e74
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -124,3 +124,77 @@ test("a recreated parent leaves a draining shard's claims if shard 0 has gone ba
   await stage.wait(3);
   assert.equal(claim.isDeleting, false);
 });
+
+for (const shards of [2, 3]) {
+  test(`a parent that is recreated with ${shards} shards takes care of a third one that its claims don't record yet`, async () => {
+    const stage = await installed(small);
+    const [parent, , last] = stage.world.shards;
+    parent.editSpec(sharded(3));
+    await stage.until(() => last.findCluster() !== null);
+    recreate(stage, "orphan", sharded(shards));
+    await stage.settle();
+  });
+}
+
+/** Checks that the parent has deleted nothing of a shard, and doesn't count as Ready. */
+async function assertKept(stage: ShardedStage, number: 1 | 2, problem: RegExp): Promise<void> {
+  const { kubernetes } = stage.world.shards[number];
+  const claim = kubernetes.claimAt(0) ?? assert.fail();
+  await stage.wait(4);
+  assert.equal(claim.isDeleting, false);
+  assert.match(condition(stage.parent, "Ready"), /^False/);
+  assert.match(condition(stage.parent, "Degraded"), problem);
+}
+
+for (const deletion of ["delete", "orphan"] as const) {
+  test(`a recreated parent (${deletion}) keeps a shard if shard 0 and its claim go back to when it was starting`, async () => {
+    const stage = await starting();
+    const { map, parent } = stage.world;
+    const claim = parent.kubernetes.claimAt(0) ?? assert.fail();
+    const [older, annotations] = [map.current, claim.annotations ?? {}];
+    await stage.settle();
+    recreate(stage, deletion);
+    map.current = older;
+    claim.annotations = annotations;
+    await assertKept(stage, 2, /shard 2/);
+  });
+
+  test(`a recreated parent (${deletion}) keeps a shard if shard 0 goes back to a drain that was canceled`, async () => {
+    const stage = await leaving("Draining");
+    const { map, parent } = stage.world;
+    const older = map.current;
+    map.isFull = true;
+    parent.editSpec(sharded(2));
+    await stage.until(() => map.current.shards[1]?.phase === "filling");
+    map.isFull = false;
+    await stage.settle();
+    // The balancer has moved ranges since.
+    map.current = { ...map.current, version: map.current.version + 10 };
+    await stage.settle();
+    recreate(stage, deletion, sharded(1));
+    map.current = older;
+    await assertKept(stage, 1, /older shard map/);
+  });
+
+  test(`a recreated parent (${deletion}) reports that shard 0 has forgotten a shard, and doesn't advise deleting it`, async () => {
+    const stage = await installed(small);
+    const { map } = stage.world;
+    recreate(stage, deletion);
+    map.current = { ...map.current, version: 0, shards: [] };
+    await assertKept(stage, 1, /older shard map/);
+  });
+}
+
+test("a recreated parent keeps and reports a shard that was added again after the removal that its claims record", async () => {
+  const stage = await leaving("Removing");
+  const { map, parent } = stage.world;
+  const claim = parent.kubernetes.claimAt(0) ?? assert.fail();
+  const [older, annotations] = [map.current, claim.annotations ?? {}];
+  await stage.settle();
+  parent.editSpec(sharded(2));
+  await stage.settle();
+  recreate(stage, "orphan", sharded(1));
+  map.current = older;
+  claim.annotations = annotations;
+  await assertKept(stage, 1, /KVCluster demo-s1 /);
+});

@@ -24,6 +24,8 @@ const savedFields = [
 
 export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & {
   readonly clusterId: string;
+  /** A copy of `spec.shardOf.joined`. Only the claims of a shard other than 0 have it. */
+  readonly joined?: boolean;
 };
 
 type Annotations = Readonly<Record<string, string>>;
@@ -36,7 +38,7 @@ function savedFieldsOf(status: object): object {
 
 /**
  * Leaves out what the shard map tells, which a recreated KVCluster queries because it inherits
- * `status.sharding`. The rest describes only unfinished work, so it rarely changes.
+ * `status.sharding`. The rest is unfinished work, and the map's version, which shows a rollback.
  */
 function savedPartOf({ sharding, restore, ...status }: KVClusterStatus): object {
   if (sharding === undefined) return savedFieldsOf(status);
@@ -46,7 +48,7 @@ function savedPartOf({ sharding, restore, ...status }: KVClusterStatus): object 
     ...(unrestored && { restore }),
     sharding: {
       ...{ ready: "", mapVersion: 1, shards: [], unrestored, restoreTime, restoreRequest },
-      ...(transient && { transient, mapVersion, mapClusterId }),
+      ...((transient || mapVersion > 0) && { transient, mapVersion, mapClusterId }),
     },
   };
 }
@@ -55,10 +57,10 @@ function savedPartOf({ sharding, restore, ...status }: KVClusterStatus): object 
  * The annotations that save a KVCluster's status on a claim. There are none until the status has a
  * cluster ID, so a recreated KVCluster can't overwrite the copy before it has read it.
  */
-export function saveStatus({ status }: KVCluster): Annotations {
-  return status?.clusterId === undefined
-    ? {}
-    : { [SAVED_STATUS_ANNOTATION]: canonicalJson(savedPartOf(status)) };
+export function saveStatus({ spec, status }: KVCluster): Annotations {
+  if (status?.clusterId === undefined) return {};
+  const saved = { ...savedPartOf(status), joined: spec.shardOf?.joined };
+  return { [SAVED_STATUS_ANNOTATION]: canonicalJson(saved) };
 }
 
 /** Whether a volume claim's saved cluster ID is neither this cluster's nor its pre-recovery ID. */
@@ -71,8 +73,10 @@ export function readSavedStatus(annotations: Annotations = {}): SavedStatus | nu
   const text = annotations[SAVED_STATUS_ANNOTATION];
   if (text === undefined) return null;
   try {
-    const saved = savedFieldsOf(JSON.parse(text));
-    return isSavedStatus(saved) ? saved : null;
+    const { joined, ...fields } = JSON.parse(text);
+    const saved = savedFieldsOf(fields);
+    if (!isSavedStatus(saved)) return null;
+    return typeof joined === "boolean" ? { ...saved, joined } : saved;
   } catch {
     return null;
   }

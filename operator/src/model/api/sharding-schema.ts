@@ -86,7 +86,7 @@ const shard = Type.Object({
 
 const transient = Type.Object({
   number: count("Number of the shard."),
-  clusterId: Type.Optional(string("Its cluster ID, once it has one.")),
+  clusterId: Type.Optional(string("Its cluster ID, if it is leaving.")),
 });
 
 const move = Type.Object(

@@ -70,9 +70,10 @@ export function shardingOf(observed: Observed, store: StoreViews): ShardingFacts
   const reported = leader?.shards ?? null;
   const isOwn = reported?.shards[0]?.clusterId === leaderView?.clusterId;
   const map =
-    reported?.confirmed && isOwn && !hasForgottenShards(cluster, reported) ? reported : null;
+    reported?.confirmed && isOwn && !hasForgottenShards(observed, reported) ? reported : null;
   const recorded = recordedOf(observed, store);
-  const maps = { map, salvaged: isOwn ? null : reported, recorded };
+  const isOutdated = !isOwn || (map === null && reported?.confirmed === true);
+  const maps = { map, salvaged: isOutdated ? reported : null, recorded };
   const shards = NUMBERS.flatMap((number) => factOf(observed, maps, number) ?? []);
   const isRestored = (number: number): boolean =>
     shards.some((one) => one.number === number && clusterIdOf(one) !== undefined);
@@ -109,21 +110,25 @@ function toTransient(shard: ShardFact): ShardingFacts["transient"] {
   const { number, state, conflict } = shard;
   if (conflict !== null || state === "Active" || state === "Filling") return [];
   // Until a new shard has its KVCluster, the claims with its names are somebody else's.
-  if (state === "Starting" && shard.cluster === null) return [];
+  if (state === "Starting") return shard.cluster === null ? [] : [{ number }];
   const clusterId = clusterIdOf(shard);
   return [{ number, ...(clusterId === undefined ? {} : { clusterId }) }];
 }
 
 /**
- * Whether the shard map lacks shards that hold data, because shard 0 was recovered from a member
- * that never knew of them. Such a map's version keeps growing, so it may not look outdated.
+ * Whether the shard map may lack shards that hold data, because shard 0 was rolled back, or was
+ * recovered from a member that never knew of them. Such a map's version keeps growing, so it may
+ * not look outdated.
  */
-function hasForgottenShards({ status }: KVCluster, map: ShardsResponse): boolean {
+function hasForgottenShards({ cluster, shards = [] }: Observed, map: ShardsResponse): boolean {
+  const recorded = cluster.status?.sharding;
+  if (recorded === undefined || !isOlder(map, recorded)) return false;
   const mayHaveKeys = (shard: ShardStatus): boolean =>
     isJoined(shard) && (shard.state !== "Draining" || shard.ranges !== 0);
-  return (
-    status?.sharding?.shards.slice(1).some(mayHaveKeys) === true && isOlder(map, status.sharding)
-  );
+  if (recorded.shards.slice(1).some(mayHaveKeys)) return true;
+  // A recreated parent inherits the map's version but no list of shards, so it checks the claims.
+  const hasClaims = shards.some(({ claims }) => claims.some((one) => one.isSuperseded !== true));
+  return hasClaims && map.shards[0]?.clusterId === recorded.mapClusterId;
 }
 
 function isOlder({ version, shards }: ShardsResponse, recorded: ShardingStatus): boolean {
@@ -161,22 +166,36 @@ function restoreOf(observed: Observed, recorded?: ShardingStatus): ShardingFacts
 interface Maps {
   readonly recorded: ShardingStatus | undefined;
   readonly map: ShardsResponse | null;
-  /** The shard map that shard 0 reports after a disaster recovery. It may be out of date. */
+  /** The shard map that shard 0 reports after a recovery or a rollback. It may be out of date. */
   readonly salvaged: ShardsResponse | null;
+}
+
+/** Whether a KVCluster is a shard of this parent, or of an earlier one with its name. */
+function isShardOf(parent: KVCluster, cluster: KVCluster | null): boolean {
+  return cluster?.spec.shardOf?.name === parent.metadata.name;
+}
+
+/** Whether a shard's own objects record that it has been part of a store, so it may have keys. */
+function hasJoined({ cluster, claims }: ObservedShard): boolean {
+  return cluster?.spec.shardOf?.joined === true || claims.some((one) => one.savedStatus?.joined);
 }
 
 /** Whether these are the objects of a starting or leaving shard that a current map lacks. */
 function isLeftOver(parent: KVCluster, shard: ObservedShard, { map, recorded }: Maps): boolean {
-  const known = recorded?.transient?.find(({ number }) => number === shard.number);
-  if (map === null || recorded === undefined || known === undefined) return false;
-  if (isOlder(map, recorded)) return false;
-  if (shard.cluster !== null) return shard.cluster.spec.shardOf?.name === parent.metadata.name;
-  return (
-    shard.claims.length > 0 &&
-    shard.claims.every(
-      ({ savedStatus }) => !savedStatus || savedStatus.clusterId === known.clusterId,
-    )
-  );
+  if (map === null || recorded === undefined || isOlder(map, recorded)) return false;
+  const { number, cluster, claims } = shard;
+  const known = recorded.transient?.find((one) => one.number === number);
+  if (cluster === null && (known === undefined || claims.length === 0)) return false;
+  if (cluster !== null && !isShardOf(parent, cluster)) return false;
+  const saved = claims.flatMap(({ savedStatus }) => savedStatus ?? []);
+  if (known?.clusterId !== undefined) {
+    const ids = cluster === null ? saved.map(({ clusterId }) => clusterId) : [clusterIdOf(shard)];
+    return ids.every((id) => id === undefined || id === known.clusterId);
+  }
+  // Shard 0's claims may have been rolled back with its map, so the shard must confirm that it has
+  // no keys: it has neither joined nor restored a backup.
+  if (hasJoined(shard) || cluster?.spec.bootstrap.restore !== undefined) return false;
+  return saved.every(({ joined }) => joined === false);
 }
 
 function factOf(observed: Observed, maps: Maps, number: number): ShardFact | null {
@@ -212,7 +231,10 @@ function factOf(observed: Observed, maps: Maps, number: number): ShardFact | nul
   // Finish removing a shard even if the spec wants it back: some of its volumes may be gone.
   const isRemoved = hasLeft || (!isWanted && map !== null);
   if (hasRemains && isRemoved) return { ...fact, state: "Removing" };
-  return hasRemains || isWanted ? { ...fact, state: "Starting" } : null;
+  // List a shard that the map can't account for even if the spec doesn't want it, to report it.
+  const isStray =
+    map !== null && conflict !== null && (hasJoined(found) || isShardOf(parent, found.cluster));
+  return hasRemains || isWanted || isStray ? { ...fact, state: "Starting" } : null;
 }
 
 /** Returns a shard's state in the store, or null if it isn't part of the store. */
@@ -227,14 +249,15 @@ function joinedState(
 }
 
 /** Returns a shard's name conflict, if any. @param isKnown whether the store ever had the shard */
-function findConflict(
-  parent: KVCluster,
-  { cluster, children, claims }: ObservedShard,
-  isKnown: boolean,
-): string | null {
+function findConflict(parent: KVCluster, shard: ObservedShard, isKnown: boolean): string | null {
+  const { cluster, children, claims } = shard;
+  const warning = hasJoined(shard)
+    ? "it may have keys, but the shard map lacks it. If shard 0 was rolled back, put its latest " +
+      "volumes back. Otherwise, "
+    : "";
   if (cluster !== null) {
-    if (isKnown && cluster.spec.shardOf?.name === parent.metadata.name) return null;
-    return `KVCluster ${cluster.metadata.name} isn't a shard of this store: delete it`;
+    if (isKnown && isShardOf(parent, cluster)) return null;
+    return `${warning}KVCluster ${cluster.metadata.name} isn't a shard of this store: delete it`;
   }
   // Look for an earlier cluster's StatefulSet or volumes, whose data the new shard would serve.
   const others = [
@@ -244,5 +267,6 @@ function findConflict(
     ...claims.flatMap(({ isEmpty, name }) => (isEmpty === true ? [] : `pvc/${name}`)),
   ];
   if (isKnown || others.length === 0) return null;
-  return `objects of an earlier cluster exist: delete ${others.join(" ")} to add this shard`;
+  const purpose = shard.number < wantedShards(parent) ? " to add this shard" : "";
+  return `${warning}objects of an earlier cluster exist: delete ${others.join(" ")}${purpose}`;
 }
