@@ -14,6 +14,7 @@ import {
   sharedChildren,
 } from "../../src/model/index.ts";
 import { SHARD_LABEL } from "../../src/model/names.ts";
+import { hasHibernateAnnotation } from "../../src/model/plan/facts/effective-spec.ts";
 import { SimKubeError } from "./error.ts";
 import type { SimPod } from "./kubernetes.ts";
 import type { ShardsReport } from "./nodes.ts";
@@ -96,6 +97,7 @@ export class ShardedWorld implements Sharding {
     if (action.type === "configureShards") this.map.request(action.request);
     else if (action.type === "recoverShards") this.map.recover(action.shards);
     else if (action.type === "writeShard") writeShard(target, action.object, action.uid);
+    else if (target !== actor && this.#stopsOrphan(target, action)) target.execute(asOwn(action));
     else if (target !== actor) this.#remove(target, action);
     else {
       this.#checkOwn(actor, action);
@@ -116,6 +118,15 @@ export class ShardedWorld implements Sharding {
     if (action.type !== "apply" || action.object.kind !== "StatefulSet") return;
     if (at(action.object, "spec", "template", "metadata", "labels", SHARD_LABEL)) return;
     throw new Violation(`${shard.name} loses the setting sharding.shard`);
+  }
+
+  /** Whether an action only stops the pods of a deleted parent's shard, for a hibernation. */
+  #stopsOrphan(shard: World, action: Action): boolean {
+    const { cluster } = this.parent;
+    const { uid = cluster.metadata.uid } = shard.findCluster()?.spec.shardOf ?? {};
+    const isHibernated = cluster.spec.replicas === 0 || hasHibernateAnnotation(cluster);
+    const isStop = action.type === "deletePod" || at(action, "object", "kind") === "StatefulSet";
+    return isHibernated && isStop && uid !== cluster.metadata.uid;
   }
 
   #remove(shard: World, action: Action): void {
@@ -156,6 +167,10 @@ export class ShardedWorld implements Sharding {
     for (const claim of [...kubernetes.claims, ...kubernetes.inactiveClaims])
       claim.isDeleting = true;
   }
+}
+
+function asOwn(action: Action): Action {
+  return action.type === "deleteShardObject" ? { ...action, type: "deleteChild" } : action;
 }
 
 function writeShard(shard: World, object: KubeObject, uid: string | null): void {

@@ -46,6 +46,10 @@ async function wake(stage: ShardedStage): Promise<void> {
   await stage.settle();
 }
 
+function podsOf({ world }: ShardedStage): readonly string[] {
+  return world.shards.flatMap(({ kubernetes }) => kubernetes.pods.map(({ name }) => name));
+}
+
 const edits = [
   ["a file to another", file("a"), file("b"), /\/b$/],
   ["a file to an archive", file("a"), archive({ toRevision: 4 }), /^4 at/],
@@ -119,7 +123,7 @@ test("a store that hibernates during a recovery isn't Ready while that uses the 
   await wake(stage);
 });
 
-test("a parent that is recreated in hibernation isn't Ready while orphaned shards run", async () => {
+test("a parent that is recreated in hibernation stops the orphaned shards, and adopts them later", async () => {
   const stage = await installed(small);
   const { parent } = stage;
   const { spec } = parent.cluster;
@@ -129,8 +133,30 @@ test("a parent that is recreated in hibernation isn't Ready while orphaned shard
   parent.nodes.rejectsOperator = true;
   await hibernate(stage);
   parent.nodes.rejectsOperator = false;
-  assert.match(condition(parent, "Ready"), /^False Hibernated: the pods demo-s1-0 .* keep running/);
+  assert.deepEqual(podsOf(stage), []);
+  assert.match(condition(parent, "Ready"), /^True Hibernated/);
   await wake(stage);
   await hibernate(stage);
   assert.match(condition(parent, "Ready"), /^True Hibernated/);
 });
+
+for (const hasStatefulSets of [true, false]) {
+  test(`hibernation stops the orphaned pods that block a restore (StatefulSets: ${hasStatefulSets})`, async () => {
+    const stage = await installed(small);
+    const { parent, shards } = stage.world;
+    const { spec, status } = parent.cluster;
+    parent.orphan();
+    if (!hasStatefulSets) for (const shard of shards) shard.deleteChild(shard.statefulSetKey);
+    parent.create({ ...spec, bootstrap: archive({ toRevision: 5 }) });
+    await stage.wait(1);
+    await hibernate(stage);
+    assert.deepEqual(podsOf(stage), []);
+    assert.match(condition(parent, "Ready"), /^False Hibernated: .* an earlier store exist/);
+    parent.annotate(undefined);
+    await stage.wait(1);
+    assert.deepEqual(podsOf(stage), []);
+    parent.editSpec({ bootstrap: {} });
+    await stage.settle();
+    assert.equal(parent.cluster.status?.clusterId, status?.clusterId);
+  });
+}

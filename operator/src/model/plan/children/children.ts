@@ -36,7 +36,7 @@ import type { Problem } from "../status/condition.ts";
 import { nameConflicts } from "./name-conflicts.ts";
 import { configMapErrors } from "./named-config-maps.ts";
 import { mutatedClaims, planOwnership, planSavedStatus } from "./ownership.ts";
-import { rememberedNodes } from "./replicas.ts";
+import { rememberedNodes, stopPods } from "./replicas.ts";
 import { immutableDifference, keepIdentity, withIdentityOf } from "./stateful-set-identity.ts";
 import { sizeErrors, withVolumeSize } from "./volume-size.ts";
 
@@ -88,9 +88,12 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const caCerts = caCertsToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
   const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
-  // Hold back the StatefulSet until the backup is restored to the first node's volume.
+  // Hold back the StatefulSet until the backup is restored to the first node's volume. A
+  // hibernation still stops the pods that an earlier KVCluster has left.
   const isRestoring = wants.restore !== null || isRestoreUnrecorded(observed);
-  const isHeldBack = isRestoring || (replicas === 0 && wants.replicas > 0);
+  const isStopping = isRestoring && cluster.spec.replicas === 0 && wants.replicas === 0;
+  const isScaledToZero = isStopping && observed.statefulSet !== null;
+  const isHeldBack = (isRestoring && !isScaledToZero) || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
   const desired = desiredChildren({ ...inputs, cluster: withUsableBackup(observed, cluster) })
     .filter(isWanted)
@@ -101,6 +104,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   return {
     actions: [
       ...planChildren(observed, desired),
+      ...(isStopping && !isScaledToZero ? stopPods(observed.pods) : []),
       ...planRestore(observed, { inputs, state: wants.restore }),
       ...planRecovery(observed, inputs, wants.recovery),
     ],

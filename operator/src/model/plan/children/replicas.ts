@@ -4,7 +4,8 @@
  */
 
 import { ordinalOf } from "../../names.ts";
-import type { Observed, ObservedClaim } from "../../observed.ts";
+import type { Observed, ObservedClaim, ObservedPod } from "../../observed.ts";
+import type { KubeAction } from "../action.ts";
 import type { StoreViews } from "../facts/store-views.ts";
 
 /**
@@ -39,6 +40,14 @@ export function replicasOf(observed: Observed, store: StoreViews, wanted: number
   // When scaling up, start a pod for every existing claim, because any of them may belong to a
   // member that the status doesn't list, for example one added just before the operator crashed.
   return Math.max(floor, live, floor > live ? firstFreeClaim(observed.claims) : 0);
+}
+
+/** Stops pods for a hibernation if they have no StatefulSet that could be scaled to 0. */
+export function stopPods(pods: readonly ObservedPod[]): readonly KubeAction[] {
+  const why = "the store hibernates";
+  return pods
+    .filter(({ deletingUntil }) => deletingUntil === null)
+    .map(({ name, uid }) => ({ type: "deletePod", pod: name, uid, force: false, why }));
 }
 
 function mayHoldData({ isUnprovisioned }: ObservedClaim): boolean {

@@ -7,7 +7,9 @@ import { restoreSpecOf } from "../../desired/archive/location.ts";
 import { buildShard, givenSpec, isEdited, shardSpec, waitingSpec } from "../../desired/shard.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
 import { API_GROUP, API_VERSION } from "../../names.ts";
+import type { ObservedShard } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
+import { stopPods } from "../children/replicas.ts";
 import type { Facts } from "../facts/facts.ts";
 import { restartedAtOf } from "../facts/recreation.ts";
 import { type Grace, hasLasted } from "../facts/symptoms.ts";
@@ -39,7 +41,22 @@ export function planShardChildren(parent: Parent): readonly KubeAction[] {
     actions.push(...planned);
     if (isJoined(shard)) hasTurn &&= planned.length === 0 && isSettled(shard.cluster);
   }
-  return actions;
+  if (parent.facts.spec.replicas > 0) return actions;
+  return [...actions, ...parent.sharding.orphans.flatMap(stopOrphan)];
+}
+
+/**
+ * Stops a deleted parent's shard for a hibernation. It can't be adopted without a shard map, so its
+ * StatefulSet is deleted instead of scaled. The shard recreates it once it's adopted.
+ */
+function stopOrphan({ children, pods, claims }: ObservedShard): readonly KubeAction[] {
+  // Only its pod keeps a claim that is being deleted from losing its data.
+  if (claims.some(({ isDeleting }) => isDeleting)) return [];
+  const sets = children.filter(({ kind }) => kind === "StatefulSet");
+  if (sets.length === 0) return stopPods(pods);
+  return sets
+    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+    .map((object) => ({ type: "deleteShardObject", object, why: "the store hibernates" }));
 }
 
 function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly KubeAction[] {

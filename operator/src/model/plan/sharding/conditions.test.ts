@@ -15,7 +15,7 @@ test("until the shard map is known, no condition advises deleting volume claims,
     unrestored: [],
     restore: {},
     transient: [],
-    orphanedPods: [],
+    orphans: [],
   };
   const reports = JSON.stringify([findShardProgress(sharding, 3), findShardProblems(sharding)]);
   assert.match(reports, /confirm the shard map/);
@@ -33,7 +33,7 @@ test("the Available condition says that no shard serves writes only while shard 
     unrestored: [],
     restore: {},
     transient: [],
-    orphanedPods: [],
+    orphans: [],
   };
   const messageFor = (reason: "QuorumLost" | "NoEndpoints"): string =>
     findStoreAvailable(sharding, { status: "False", reason, message: "down" }).message;

@@ -97,17 +97,12 @@ function findMapProblems({ map, reported }: ShardingFacts): readonly Problem[] {
 
 /** Describes the progress of the shards other than 0, or returns null if all match their spec. */
 export function findShardProgress(sharding: ShardingFacts, replicas: number): Progress | null {
-  const { shards, map, orphanedPods } = sharding;
-  if (replicas === 0 && orphanedPods.length > 0) {
-    const message =
-      `the pods ${orphanedPods.join(", ")} of a deleted parent's shards keep running: end the ` +
-      "hibernation until the store is Ready, so that the operator can adopt them";
-    return { status: "True", reason: "Hibernated", message };
-  }
+  const { shards, map, orphans } = sharding;
   if (replicas === 0) {
-    const names = shards.flatMap((one) => (isJoined(one) || one.cluster ? one.pods : []));
-    const message = `waiting for ${names.map(({ name }) => name).join(", ")} to stop`;
-    return names.length === 0 ? null : { status: "True", reason: "Hibernated", message };
+    const stopping = [...shards.filter((one) => isJoined(one) || one.cluster), ...orphans];
+    const names = new Set(stopping.flatMap(({ pods }) => pods.map(({ name }) => name)));
+    const message = `waiting for ${[...names].join(", ")} to stop`;
+    return names.size === 0 ? null : { status: "True", reason: "Hibernated", message };
   }
   const changes = shards.flatMap((shard) => {
     const change = describeChange(sharding, shard);

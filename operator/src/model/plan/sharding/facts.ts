@@ -38,8 +38,8 @@ export interface ShardingFacts {
   readonly restore: Pick<ShardingStatus, "restoreTime" | "restoreRequest">;
   /** The shards with objects of this store that the next shard map may lack. */
   readonly transient: NonNullable<ShardingStatus["transient"]>;
-  /** The pods of a deleted parent's shards. Adopting those takes a shard map. */
-  readonly orphanedPods: readonly string[];
+  /** The shards of a deleted parent. Adopting them takes a shard map. */
+  readonly orphans: readonly ObservedShard[];
 }
 
 const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
@@ -82,15 +82,15 @@ export function shardingOf(observed: Observed, store: StoreViews): ShardingFacts
   );
   const restore = unrestored.length === 0 ? {} : restoreOf(observed, recorded);
   const transient = map === null ? (recorded?.transient ?? []) : shards.flatMap(toTransient);
-  const [wanted, orphanedPods] = [wantedShards(cluster), orphanedPodsOf(observed)];
-  return { wanted, reported, map, shards, unrestored, restore, transient, orphanedPods };
+  const [wanted, orphans] = [wantedShards(cluster), orphansOf(observed)];
+  return { wanted, reported, map, shards, unrestored, restore, transient, orphans };
 }
 
-function orphanedPodsOf({ cluster: { metadata }, shards = [] }: Observed): readonly string[] {
-  return shards.flatMap(({ cluster, pods }) => {
-    const { name, uid } = cluster?.spec.shardOf ?? {};
-    return name === metadata.name && uid !== metadata.uid ? pods.map((pod) => pod.name) : [];
-  });
+function orphansOf({ cluster: parent, shards = [] }: Observed): readonly ObservedShard[] {
+  return shards.filter(
+    ({ cluster }) =>
+      isShardOf(parent, cluster) && cluster?.spec.shardOf?.uid !== parent.metadata.uid,
+  );
 }
 
 /** Returns `status.sharding`, or what a deleted parent of the same store has saved of it. */

@@ -64,6 +64,7 @@ function findPending(
 function describeUnfinished(facts: Facts): string | null {
   const { spec, recovery, restore, inheritedId, sharding } = facts;
   if (recovery !== null) return `waiting for KVRestore ${recovery.request.metadata.name}`;
+  if (restore?.type === "blocked") return restore.why;
   const { restore: wanted } = spec.bootstrap;
   const isStandby = wanted?.archive?.follow === true && wanted.archive.promote === undefined;
   const hasData = restore === null || inheritedId !== null;
