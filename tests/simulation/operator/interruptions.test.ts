@@ -160,3 +160,23 @@ for (const hasStatefulSets of [true, false]) {
     assert.equal(parent.cluster.status?.clusterId, status?.clusterId);
   });
 }
+
+test("a shard is still to be restored if spec.backup is removed after shard 0 was restored from it", async () => {
+  const stage = new ShardedStage();
+  const [parent, child] = stage.world.shards;
+  const { backup = assert.fail() } = clusterWith({ backup: { s3 } }).spec;
+  stage.restore(2, { ...small, backup });
+  parent.restore.archive.shards = 2;
+  parent.editSpec({ bootstrap: {} });
+  await stage.until(() => parent.cluster.status?.clusterId !== undefined);
+  const { backup: _, ...spec } = parent.cluster.spec;
+  parent.replaceSpec(spec);
+  await stage.wait(3);
+  assert.deepEqual(parent.cluster.status?.sharding?.unrestored, [1]);
+  assert.match(condition(parent, "Degraded"), /shard 1 .* has no location: .* spec.backup/);
+  await hibernate(stage);
+  assert.match(condition(parent, "Ready"), /^False Hibernated: the restore hasn't finished/);
+  parent.editSpec({ backup });
+  await wake(stage);
+  assert.equal(child.restore.restoredWith, parent.restore.restoredWith);
+});

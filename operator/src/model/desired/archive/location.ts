@@ -56,7 +56,10 @@ export function locationMounts(location?: ArchiveLocation): readonly JsonObject[
 export function restoreSpecOf(cluster: KVCluster): RestoreSpec | undefined {
   const { bootstrap, backup } = cluster.spec;
   if (bootstrap.restore !== undefined) return bootstrap.restore;
-  if (backup === undefined || isShard(cluster)) return undefined;
+  // Once shard 0 is restored, the other shards need the restore even if `spec.backup` is removed.
+  const { clusterId, sharding } = cluster.status ?? {};
+  const isHalfDone = clusterId !== undefined && sharding?.unrestored !== undefined;
+  if ((backup === undefined && !isHalfDone) || isShard(cluster)) return undefined;
   const archive = { ifEmpty: "StartBlank", follow: false } as const;
   return { archive, timeoutSeconds: RESTORE_TIMEOUT_SECONDS };
 }

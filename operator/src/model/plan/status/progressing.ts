@@ -69,8 +69,10 @@ function describeUnfinished(facts: Facts): string | null {
   const isStandby = wanted?.archive?.follow === true && wanted.archive.promote === undefined;
   const hasData = restore === null || inheritedId !== null;
   const isDone = hasData && (sharding?.unrestored.length ?? 0) === 0;
-  if (wanted === undefined || isStandby || isDone) return null;
-  return "the restore hasn't finished: keep spec.bootstrap, and end the hibernation";
+  // Without `spec.bootstrap`, a restore is certain only once shard 0 was restored from the archive.
+  if ((wanted === undefined && !hasData) || isStandby || isDone) return null;
+  const field = wanted === undefined ? "spec.backup" : "spec.bootstrap";
+  return `the restore hasn't finished: keep ${field}, and end the hibernation`;
 }
 
 function findHibernation(facts: Facts): Progress {
