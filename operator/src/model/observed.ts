@@ -116,6 +116,8 @@ export interface ObservedRestorePod {
 export interface ObservedPlanPod extends Omit<ObservedRestorePod, "outcome"> {
   /** The hash of the restore settings for which the pod is making a restore plan. */
   readonly request: string | null;
+  /** Whether the pod forces a promotion, so that it may fence the old primary at any moment. */
+  readonly isForced?: boolean;
   readonly outcome: PlanOutcome;
 }
 

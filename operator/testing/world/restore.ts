@@ -114,7 +114,10 @@ export class SimRestore {
   }
 
   observePlanPod(): ObservedPlanPod | null {
-    return this.#planPod && { ...this.#planPod.fixed, outcome: this.#planPod.outcome };
+    if (this.#planPod === null) return null;
+    const { fixed, outcome, args } = this.#planPod;
+    const isForced = valueIn(args, "--promote") === "forced";
+    return { ...fixed, outcome, isForced };
   }
 
   /** Simulates planning a restore. Every call returns a different plan. */

@@ -180,3 +180,41 @@ test("a shard is still to be restored if spec.backup is removed after shard 0 wa
   await wake(stage);
   assert.equal(child.restore.restoredWith, parent.restore.restoredWith);
 });
+
+/** Requests the promotion of a standby, and stops once the pod exists that fences the primary. */
+async function promoting(mode: "Planned" | "Forced"): Promise<ShardedStage> {
+  const stage = restoring(archive({ follow: true }));
+  const { parent } = stage;
+  await stage.until(() => condition(parent, "Ready").startsWith("True Standby"));
+  parent.annotate({ "kvcluster.io/promote": mode });
+  await stage.until(() => parent.restore.observePlanPod() !== null);
+  return stage;
+}
+
+for (const [mode, ticks] of [
+  ["Forced", 0],
+  ["Forced", 3],
+  ["Planned", 3],
+] as const) {
+  test(`a promotion (${mode}) that may have fenced the primary finishes if it's withdrawn after ${ticks} ticks`, async () => {
+    const stage = await promoting(mode);
+    const { parent } = stage;
+    parent.restore.archive.isDemoted = mode === "Planned";
+    for (let tick = 0; tick < ticks; tick += 1) parent.tick();
+    parent.annotate(undefined);
+    await stage.wait(2);
+    assert.equal(parent.cluster.status?.restore?.mode, "Restore");
+    await stage.settle();
+  });
+}
+
+test("a promotion can be withdrawn while it waits for the demotion, or by deleting its pod", async () => {
+  for (const mode of ["Planned", "Forced"] as const) {
+    const stage = await promoting(mode);
+    const { parent } = stage;
+    parent.annotate(undefined);
+    if (mode === "Forced") parent.restore.deletePod(parent.restore.observePlanPod()?.uid ?? "");
+    await stage.wait(2);
+    assert.match(condition(parent, "Ready"), /^True Standby/);
+  }
+});

@@ -108,3 +108,13 @@ test("the operator reads the last error from a restarting restore-planning pod, 
   const result = { plan, timeline: "t", shards: 2, lostSecondsMax: 1 };
   assert.deepEqual(planned(ended(plan, 0)), { type: "planned", result });
 });
+
+test("the operator reads from a planning pod's arguments whether it forces a promotion", () => {
+  const isForced = (...args: string[]): unknown => {
+    const spec = { containers: [{ name: "sidecar" }, { name: "restore", args }] };
+    return observePlanPod(clusterWith(), [live(resources.pod, "store-plan", { spec })])?.isForced;
+  };
+  assert.equal(isForced("plan", "--promote", "forced"), true);
+  assert.equal(isForced("plan", "--promote", "planned"), false);
+  assert.equal(isForced("plan", "--timeline", "forced"), false);
+});

@@ -22,6 +22,7 @@ import {
   at,
   isOwnedBy,
   type LiveObject,
+  listOf,
   numberOf,
   recordsOf,
   textOf,
@@ -47,7 +48,10 @@ export function observePlanPod(
   const pod = pods.find(({ metadata }) => metadata.name === planPodName(cluster.metadata.name));
   if (pod === undefined) return null;
   const request = pod.metadata.annotations?.[REQUEST_ANNOTATION] ?? null;
-  return { ...observe(cluster, pod, plannedFrom), request };
+  const containers = recordsOf(at(pod, "spec", "containers"));
+  const args = listOf(containers.find(({ name }) => name === RESTORE_CONTAINER)?.["args"]);
+  const isForced = args.some((one, index) => one === "--promote" && args[index + 1] === "forced");
+  return { ...observe(cluster, pod, plannedFrom), request, isForced };
 }
 
 export function observeRecoveryPods(

@@ -5,7 +5,7 @@
  */
 import type { KVCluster, KVClusterSpec } from "../../api/types.ts";
 import { HIBERNATE_ANNOTATION, PROMOTE_ANNOTATION } from "../../names.ts";
-import type { Observed } from "../../observed.ts";
+import type { Observed, ObservedPlanPod } from "../../observed.ts";
 import { isShard } from "../../store.ts";
 
 export function withEffectiveSpec(observed: Observed): Observed {
@@ -13,7 +13,7 @@ export function withEffectiveSpec(observed: Observed): Observed {
   // A shard's spec is derived from its parent's effective spec, so it's already complete.
   if (isShard(cluster)) return observed;
   const replicas = hasHibernateAnnotation(cluster) ? 0 : cluster.spec.replicas;
-  const spec = { ...cluster.spec, replicas, bootstrap: bootstrapOf(cluster) };
+  const spec = { ...cluster.spec, replicas, bootstrap: bootstrapOf(observed) };
   return { ...observed, cluster: { ...cluster, spec } };
 }
 
@@ -28,7 +28,8 @@ export function whyHibernated(cluster: KVCluster): string {
 }
 
 /** Returns `spec.bootstrap` with the requested promotion. It's empty once all shards exist. */
-function bootstrapOf({ metadata, spec, status }: KVCluster): KVClusterSpec["bootstrap"] {
+function bootstrapOf({ cluster, planPod }: Observed): KVClusterSpec["bootstrap"] {
+  const { metadata, spec, status } = cluster;
   if (status?.clusterId !== undefined && status.sharding?.unrestored === undefined) return {};
   const { restore } = spec.bootstrap;
   if (restore?.archive?.follow !== true) return spec.bootstrap;
@@ -37,8 +38,16 @@ function bootstrapOf({ metadata, spec, status }: KVCluster): KVClusterSpec["boot
     metadata.annotations?.[PROMOTE_ANNOTATION],
     // A promotion can't be withdrawn once it's planned, because the old primary is fenced.
     status?.restore?.lostSecondsMax === undefined ? undefined : "Planned",
+    planPod == null || planPod.isLeaving ? undefined : promotionOf(planPod),
   ];
   const promote = (["Forced", "Planned"] as const).find((mode) => requests.includes(mode));
   if (promote === undefined) return spec.bootstrap;
   return { restore: { ...restore, archive: { ...restore.archive, promote } } };
+}
+
+/** Returns the promotion for which a pod may have fenced the old primary, unknown to the status. */
+function promotionOf({ isForced, outcome }: ObservedPlanPod): "Forced" | "Planned" | undefined {
+  if (isForced === true) return "Forced";
+  const isPromoted = outcome.type === "planned" && outcome.result.lostSecondsMax !== undefined;
+  return isPromoted ? "Planned" : undefined;
 }
