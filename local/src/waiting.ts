@@ -68,7 +68,7 @@ export class Pending {
 
 /**
  * Repeats `attempt` while it returns `Pending` or fails with a transient error.
- * @throws LaunchError if time runs out, the launcher stops, or a node rejects a request for good
+ * @throws LaunchError if time runs out, the launcher stops, or a node permanently rejects a request
  */
 export async function keepTrying<T>(
   attempt: () => Promise<T | Pending>,

@@ -78,7 +78,7 @@ test(
 );
 
 test(
-  "kv can-i --for gets an answer from a node, with or without an issuer",
+  "kv can-i --for gets a response from a node, with or without an issuer",
   DEADLINE,
   onShared(async (cluster) => {
     const { env, codeOf, outputOf } = await commandsOf(cluster);

@@ -77,7 +77,7 @@ async function thereAndBack(scene: Scene): Promise<void> {
 }
 
 /** Upgrades without a limit. One old node in any shard keeps the whole store at its version. */
-async function upgradeForGood(scene: Scene): Promise<void> {
+async function upgradeAndFinalize(scene: Scene): Promise<void> {
   const { store, older, newer } = scene;
   await roll(scene, store.nodes.slice(1).toReversed(), { release: newer });
   // Let the two releases compare their state hashes.
@@ -145,7 +145,7 @@ async function play(store: ShardedStore, older: Release, newer: Release): Promis
   try {
     await load.progresses();
     await thereAndBack(scene);
-    await upgradeForGood(scene);
+    await upgradeAndFinalize(scene);
     if (newer.featureVersion > older.featureVersion) await goBackTooLate(scene);
   } finally {
     await Promise.all([moves?.[Symbol.asyncDispose](), load.stop()]);

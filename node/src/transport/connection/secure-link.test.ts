@@ -106,7 +106,7 @@ test("a peer whose certificate names another member is dropped once the members 
   await until(() => isConnected(liar, 1), "a node without members lets it in");
   a.transport.setPeers([liar.member(), c.member()]);
   await until(() => !isConnected(liar, 1), "until it knows better");
-  await until(() => (a.transport.stats().rejected.get("badCertificate") ?? 0) > 0, "for good");
+  await until(() => (a.transport.stats().rejected.get("badCertificate") ?? 0) > 0, "is rejected");
 });
 
 /** Connects with peer 2's own certificate, but claims to be peer 3. */

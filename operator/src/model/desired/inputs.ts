@@ -18,7 +18,7 @@ export interface DesiredInputs {
   readonly replicas: number;
   /** The last known number of voters, or 0 before the store is bootstrapped. */
   readonly voters: number;
-  /** What keeps pods from becoming ready for good. Omitted: nothing. */
+  /** What permanently keeps pods from becoming ready. Omitted: nothing. */
   readonly outage?: Outage;
   /** The API server's token issuers and keys. The last known ones are kept if discovery fails. */
   readonly issuer: IssuerView;

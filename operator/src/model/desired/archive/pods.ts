@@ -111,7 +111,7 @@ export function restoreRequestOf(cluster: KVCluster): string | undefined {
   return restore && stableHash([restore.persistentVolumeClaim ?? null, restore.http?.url ?? null]);
 }
 
-/** Identifies the data that belongs on a restore's volume. A standby keeps its volume for good. */
+/** Identifies the data that belongs on a restore's volume. A standby always keeps its volume. */
 export function restoreSourceOf(cluster: KVCluster): string {
   return archiveRestoreOf(cluster)?.follow ? "standby" : (restoreRequestOf(cluster) ?? "none");
 }
