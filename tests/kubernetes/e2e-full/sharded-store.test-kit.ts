@@ -31,6 +31,17 @@ export function sharding(shards: number, more: object = {}): { readonly sharding
   return { sharding: { shards, retainSeconds: 10, ...more } };
 }
 
+/** Waits until a KVCluster's Ready condition is true for its current generation. */
+async function becomesReady(store: Store): Promise<void> {
+  const probe = async (): Promise<true | NotYet> => {
+    const { metadata, status } = await store.resource();
+    const ready = status?.conditions?.find(({ type }) => type === "Ready");
+    const isReady = ready?.status === "True" && ready.observedGeneration === metadata.generation;
+    return isReady || new NotYet(describeStatus(status));
+  };
+  await becomes("the store is Ready", probe, { withinMs: CHANGE_MS, everyMs: 1_000 });
+}
+
 export class ShardedStore {
   readonly parent: Store;
   readonly #load: ProgramPod;
@@ -49,9 +60,11 @@ export class ShardedStore {
     return await ShardedStore.attach(stage, parent);
   }
 
-  /** Starts the load of a KVCluster that something else has created, and waits until it's Ready. */
+  /** Waits until a KVCluster that something else has created is Ready, and starts its load. */
   static async attach(stage: Stage, parent: Store): Promise<ShardedStore> {
     await parent.createAccount("load");
+    // Node reads the CA only when it starts, so the operator must have published it by then.
+    await becomesReady(parent);
     const load = await ProgramPod.start(parent, {
       name: "load",
       image: stage.images.node,
@@ -88,15 +101,8 @@ export class ShardedStore {
     return this.ask("/shards");
   }
 
-  /** Waits until the KVCluster's Ready condition is true for its current generation. */
-  async isReady(): Promise<void> {
-    const probe = async (): Promise<true | NotYet> => {
-      const { metadata, status } = await this.parent.resource();
-      const ready = status?.conditions?.find(({ type }) => type === "Ready");
-      const isReady = ready?.status === "True" && ready.observedGeneration === metadata.generation;
-      return isReady || new NotYet(describeStatus(status));
-    };
-    await becomes("the store is Ready", probe, { withinMs: CHANGE_MS, everyMs: 1_000 });
+  isReady(): Promise<void> {
+    return becomesReady(this.parent);
   }
 
   async change(spec: Readonly<Record<string, unknown>>): Promise<void> {
