@@ -95,6 +95,17 @@ test("a shard with a missing pod doesn't get a new image until the shards before
   assert.equal(imageOf(child), "kv:1");
 });
 
+test("the parent reports all problems of a stalled shard, not only the one that stalls it", async () => {
+  const stage = await installed({ ...small, replicas: 2 });
+  const [parent, child] = stage.world.shards;
+  Object.assign(child.kubernetes.claimAt(0)?.disk ?? assert.fail(), { alarm: "WRITES_FAILING" });
+  child.kubernetes.unschedulableFrom = 1;
+  child.kubernetes.deletePod(child.kubernetes.podAt(1) ?? assert.fail());
+  await stage.wait(9);
+  assert.match(condition(child, "Stalled"), /^True/);
+  assert.match(condition(parent, "Degraded"), /demo-s1-0: WRITES_FAILING/);
+});
+
 test("a new shard doesn't join the store while a rollout of a bad image is stuck on shard 0", async () => {
   const stage = await installed(small);
   stage.parent.editSpec(sharded(3));

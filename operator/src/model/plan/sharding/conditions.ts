@@ -56,18 +56,21 @@ export function findStoreAvailable(
 export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
   const reason = "ShardDegraded";
   const down = unavailableOf(sharding);
-  const problems = sharding.shards.flatMap((shard): Problem | readonly never[] => {
+  const problems = sharding.shards.flatMap((shard): Problem | readonly Problem[] => {
     if (shard.conflict !== null && sharding.map !== null) {
       const message = about(shard, shard.conflict);
       return { reason, message, stallsAfterMs: stallsAfterMs.rejected };
     }
     if (shard.state === "Removing") return [];
     const [stalled, degraded] = [reportOf(shard, "Stalled"), reportOf(shard, "Degraded")];
+    const all: readonly Problem[] =
+      degraded?.status === "True" ? [{ reason, message: about(shard, degraded.message) }] : [];
     if (stalled?.status === "True") {
       // Delay marking the whole store as Stalled, as a spec fix takes time to reach the shard.
-      return { reason, message: about(shard, stalled.message), stallsAfterMs: DEGRADED_AFTER_MS };
+      const message = about(shard, stalled.message);
+      return [{ reason, message, stallsAfterMs: DEGRADED_AFTER_MS }, ...all];
     }
-    if (degraded?.status === "True") return { reason, message: about(shard, degraded.message) };
+    if (all.length > 0) return all;
     if (!down.includes(shard) || !isSettled(shard.cluster)) return [];
     const grace = { symptom: `ShardUnreachable/${shard.name}`, ms: DEGRADED_AFTER_MS };
     return { reason, message: whyUnavailable(shard), grace, stallsAfterMs: stallsAfterMs.slow };
