@@ -47,6 +47,8 @@ export class SimShardMap {
   /** Whether that cluster has also lost its joining, so that it doesn't know of the store. */
   isUnjoined = false;
   #previous: MapState = NO_MAP;
+  /** The map that shard 0 lost in a rollback. The other shards use it until there's a newer one. */
+  #lost: MapState = NO_MAP;
   #delayed: { readonly request: ShardingRequest; readonly at: number }[] = [];
   readonly #home: World;
 
@@ -60,7 +62,8 @@ export class SimShardMap {
 
   isDetached(shard: World): boolean {
     if (this.isUnjoined && shard.store.clusterId === this.rolledBackId) return true;
-    const { shards } = (shard === this.#home && this.salvaged) || this.current;
+    const newest = this.#lost.version > this.current.version ? this.#lost : this.current;
+    const { shards } = shard === this.#home ? (this.salvaged ?? this.current) : newest;
     if (shards.length <= 1) return shard !== this.#home;
     return shards[shard.shards.indexOf(shard)]?.clusterId !== shard.store.clusterId;
   }
@@ -81,6 +84,12 @@ export class SimShardMap {
   restore(count: number): void {
     const shards = this.#home.shards.slice(0, count).map(({ store }) => activeEntry(store.nextId));
     this.#change({ shards, prefixes: ["users/"] });
+  }
+
+  /** Simulates a restore of older volumes of shard 0. */
+  rollBack(older: MapState): void {
+    this.#lost = this.current;
+    this.current = older;
   }
 
   /** Simulates `GET /v1/shards` on a leader. @param isSetUp whether sharding is on */

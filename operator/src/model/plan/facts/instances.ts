@@ -103,6 +103,9 @@ export function isStuck(pod: ObservedPod, now: number): boolean {
   return (pod.phase !== "Running" || !pod.isStarted) && waited > STUCK_AFTER_MS;
 }
 
+/** How a condition describes a node that reports that its shard isn't part of a store. */
+export const WAITS_TO_JOIN = "waits for its shard to join the store";
+
 /** Why a node isn't ready, for a condition's message. Omits numbers that keep changing. */
 export function describeInstance({ name, pod, node, state }: Instance): string {
   if (pod === null) return `pod ${name} does not exist yet`;
@@ -116,7 +119,7 @@ export function describeInstance({ name, pod, node, state }: Instance): string {
   if (state === "unreachable") return `${name} does not respond`;
   if (state === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;
   if (state !== "joined") return `${name} is ${state}`;
-  if (isDetached({ node })) return `${name} waits for its shard to join the store`;
+  if (isDetached({ node })) return `${name} ${WAITS_TO_JOIN}`;
   if (!pod.isReady && node?.type === "responded" && node.isReady) {
     return `pod ${name} is not ready, although its node is`;
   }

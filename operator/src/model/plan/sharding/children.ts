@@ -15,7 +15,15 @@ import { restartedAtOf } from "../facts/recreation.ts";
 import { type Grace, hasLasted } from "../facts/symptoms.ts";
 import { SHARD_REMOVED_AFTER_MS } from "../limits.ts";
 import { conditionOf } from "../status/condition.ts";
-import { isJoined, isSettled, type ShardFact, type ShardingFacts } from "./facts.ts";
+import {
+  clusterIdOf,
+  hasJoined,
+  isJoined,
+  isSettled,
+  type ShardFact,
+  type ShardingFacts,
+} from "./facts.ts";
+import { joiningShards } from "./joining.ts";
 
 export interface Parent {
   readonly facts: Facts;
@@ -100,7 +108,15 @@ function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): b
   return conditionOf(live?.status, "Stalled")?.status === "True" && !isWorking;
 }
 
-function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClusterSpec {
+/** Returns `spec.shardOf.joined`. It's set before a shard joins, and stays while it has data. */
+function mayHaveKeys(parent: Parent, shard: ShardFact): boolean {
+  const { sharding } = parent;
+  if (isJoined(shard) || joiningShards(sharding, parent.isSettled).includes(shard)) return true;
+  return hasJoined(shard) && (sharding.map === null || clusterIdOf(shard) !== undefined);
+}
+
+function wantedSpec(parent: Parent, shard: ShardFact): KVClusterSpec {
+  const { facts, sharding, image } = parent;
   const { cluster } = facts;
   const { name, uid, creationTimestamp } = cluster.metadata;
   const { number, cluster: live } = shard;
@@ -119,7 +135,7 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
     name,
     uid,
     number,
-    joined: isJoined(shard) || (sharding.map === null && live?.spec.shardOf?.joined === true),
+    joined: mayHaveKeys(parent, shard),
     ...(bootstrap.restore === undefined ? {} : { restoreTime }),
     ...(restartedAt === undefined ? {} : { restartedAt }),
   };

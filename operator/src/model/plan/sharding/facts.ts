@@ -11,6 +11,7 @@ import type { KubeObject } from "../../kube-object.ts";
 import { SHARDS_MAX, shardName } from "../../names.ts";
 import type { Observed, ObservedShard } from "../../observed.ts";
 import { hasSharding } from "../../store.ts";
+import { WAITS_TO_JOIN } from "../facts/instances.ts";
 import { inheritedStatus } from "../facts/recreation.ts";
 import { isBeingDeleted, resumesRestore, type StoreViews } from "../facts/store-views.ts";
 import { conditionOf } from "../status/condition.ts";
@@ -81,8 +82,11 @@ export function shardingOf(observed: Observed, store: StoreViews): ShardingFacts
     (number) => number < (map?.shards.length ?? SHARDS_MAX) && !isRestored(number),
   );
   const restore = unrestored.length === 0 ? {} : restoreOf(observed, recorded);
-  const transient = map === null ? (recorded?.transient ?? []) : shards.flatMap(toTransient);
   const [wanted, orphans] = [wantedShards(cluster), orphansOf(observed)];
+  // After a rollback, no shard counts as leaving, because the map's version may catch up.
+  const isRolledBack = isOwn && isOutdated && leaderView?.clusterId === recorded?.mapClusterId;
+  const kept = isRolledBack ? [] : (recorded?.transient ?? []);
+  const transient = map === null ? kept : shards.flatMap((shard) => toTransient(shard, wanted));
   return { wanted, reported, map, shards, unrestored, restore, transient, orphans };
 }
 
@@ -101,18 +105,23 @@ function recordedOf(observed: Observed, { clusterId }: StoreViews): ShardingStat
 }
 
 /** Returns a shard's cluster ID, which its claims still have after its KVCluster was deleted. */
-function clusterIdOf({ cluster, claims }: ObservedShard): string | undefined {
+export function clusterIdOf({ cluster, claims }: ObservedShard): string | undefined {
   const saved = claims.find((one) => one.savedStatus && !isBeingDeleted(one))?.savedStatus;
   return cluster?.status?.clusterId ?? saved?.clusterId;
 }
 
-function toTransient(shard: ShardFact): ShardingFacts["transient"] {
+function toTransient(shard: ShardFact, wanted: number): ShardingFacts["transient"] {
   const { number, state, conflict } = shard;
-  if (conflict !== null || state === "Active" || state === "Filling") return [];
+  if (isJoined(shard) ? number < wanted && state !== "Draining" : conflict !== null) return [];
   // Until a new shard has its KVCluster, the claims with its names are somebody else's.
   if (state === "Starting") return shard.cluster === null ? [] : [{ number }];
   const clusterId = clusterIdOf(shard);
   return [{ number, ...(clusterId === undefined ? {} : { clusterId }) }];
+}
+
+/** Whether the status expects that a shard map may lack a shard. Only such a shard is drained. */
+export function isTransient({ status }: KVCluster, number: number): boolean {
+  return status?.sharding?.transient?.some((one) => one.number === number) === true;
 }
 
 /**
@@ -122,10 +131,14 @@ function toTransient(shard: ShardFact): ShardingFacts["transient"] {
  */
 function hasForgottenShards({ cluster, shards = [] }: Observed, map: ShardsResponse): boolean {
   const recorded = cluster.status?.sharding;
-  if (recorded === undefined || !isOlder(map, recorded)) return false;
-  const mayHaveKeys = (shard: ShardStatus): boolean =>
-    isJoined(shard) && (shard.state !== "Draining" || shard.ranges !== 0);
-  if (recorded.shards.slice(1).some(mayHaveKeys)) return true;
+  if (recorded === undefined) return false;
+  const withKeys = recorded.shards
+    .slice(1)
+    .filter((shard) => isJoined(shard) && (shard.state !== "Draining" || shard.ranges !== 0));
+  const missing = withKeys.filter(({ number }) => number >= map.shards.length);
+  if (missing.some(({ number }) => !isTransient(cluster, number))) return true;
+  if (!isOlder(map, recorded)) return false;
+  if (withKeys.length > 0) return true;
   // A recreated parent inherits the map's version but no list of shards, so it checks the claims.
   const hasClaims = shards.some(({ claims }) => claims.some((one) => one.isSuperseded !== true));
   return hasClaims && map.shards[0]?.clusterId === recorded.mapClusterId;
@@ -175,9 +188,15 @@ function isShardOf(parent: KVCluster, cluster: KVCluster | null): boolean {
   return cluster?.spec.shardOf?.name === parent.metadata.name;
 }
 
-/** Whether a shard's own objects record that it has been part of a store, so it may have keys. */
-function hasJoined({ cluster, claims }: ObservedShard): boolean {
+/** Whether a shard's own objects record that it was cleared to join a store, so it may have keys. */
+export function hasJoined({ cluster, claims }: ObservedShard): boolean {
   return cluster?.spec.shardOf?.joined === true || claims.some((one) => one.savedStatus?.joined);
+}
+
+/** Whether a shard's nodes report that it isn't part of a store, and none of its pods is ready. */
+function waitsToJoin({ cluster, pods }: ObservedShard): boolean {
+  const { message = "" } = conditionOf(cluster?.status, "Available") ?? {};
+  return message.includes(WAITS_TO_JOIN) && !pods.some(({ isReady }) => isReady);
 }
 
 /** Whether these are the objects of a starting or leaving shard that a current map lacks. */
@@ -223,14 +242,17 @@ function factOf(observed: Observed, maps: Maps, number: number): ShardFact | nul
   const hasLeft =
     (before !== undefined && before.state !== "Starting") ||
     (!isOurs && isLeftOver(parent, found, maps));
-  const conflict = findConflict(parent, found, isOurs || hasLeft || joined !== null);
+  const isUnwanted = !isWanted && map !== null;
+  // A starting shard may have joined unnoticed before shard 0 was rolled back.
+  const isInDoubt = isUnwanted && hasJoined(found) && !waitsToJoin(found);
+  const isKnown = (isOurs && !isInDoubt) || hasLeft || joined !== null;
+  const conflict = findConflict(parent, found, isKnown);
   const fact = { ...found, ...(conflict === null ? {} : NOTHING), name, conflict };
   if (joined !== null) return { ...fact, state: joined };
   const remains = [found.cluster ?? [], found.children, found.pods, found.claims].flat();
   const hasRemains = conflict === null && (isOurs || (hasLeft && remains.length > 0));
   // Finish removing a shard even if the spec wants it back: some of its volumes may be gone.
-  const isRemoved = hasLeft || (!isWanted && map !== null);
-  if (hasRemains && isRemoved) return { ...fact, state: "Removing" };
+  if (hasRemains && (hasLeft || isUnwanted)) return { ...fact, state: "Removing" };
   // List a shard that the map can't account for even if the spec doesn't want it, to report it.
   const isStray =
     map !== null && conflict !== null && (hasJoined(found) || isShardOf(parent, found.cluster));

@@ -5,9 +5,9 @@ import type { KVCluster } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
 import { memberAddresses } from "../../names.ts";
 import type { StoreAction } from "../action.ts";
-import { conditionOf } from "../status/condition.ts";
 import type { Parent } from "./children.ts";
-import { isJoined, type ShardFact } from "./facts.ts";
+import { isJoined, isTransient } from "./facts.ts";
+import { isCleared, joiningShards } from "./joining.ts";
 
 export type MapAction = Extract<
   StoreAction,
@@ -58,37 +58,19 @@ function planRejoin({ facts, sharding }: Parent): MapAction | null {
   };
 }
 
-/** Whether a new shard's members are healthy. Its pods aren't ready until it has joined. */
-function isHealthy({ state, cluster, pods }: ShardFact): boolean {
-  if (state !== "Starting" || cluster === null) return false;
-  const { members = [], observedGeneration } = cluster.status ?? {};
-  return (
-    observedGeneration === cluster.metadata.generation &&
-    members.length === cluster.spec.replicas &&
-    members.every(({ role, health }) => role !== "learner" && health === "healthy") &&
-    pods.every(({ problem, deletingUntil }) => problem === null && deletingUntil === null)
-  );
-}
-
-function isStuck({ conflict, cluster }: ShardFact): boolean {
-  return conflict !== null || conditionOf(cluster?.status, "Degraded")?.status === "True";
-}
-
 function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | null {
   const { map, wanted } = sharding;
   // The first shard map must wait until every member of shard 0 has restarted with sharding on.
   if (map === null || (map.shards.length === 1 && !isSettled)) return null;
   const current = requestOf(map);
-  const shards = map.shards.slice(1, wanted).map(toAddress);
-  const added = sharding.shards.filter((shard) => shard.number < wanted && !isJoined(shard));
-  // Add new shards together, so that they get even shares and no range moves twice.
-  const areComplete = added.every((shard) => isHealthy(shard) || isStuck(shard));
-  // Add new shards only once shard 0 runs the latest spec, which proves that the spec works.
-  for (const shard of areComplete && isSettled ? added : []) {
-    const isNext = shard.number === shards.length + 1 && isHealthy(shard);
-    const address = isNext ? addressOf(shard.cluster) : null;
-    if (address !== null) shards.push(address);
-  }
+  // Record a change before requesting it, so that a rollback of shard 0 can't look like a removal.
+  if (map.shards.some((_, at) => at >= wanted && !isTransient(facts.cluster, at))) return null;
+  const joining = joiningShards(sharding, isSettled);
+  const added = joining.every(isCleared) ? joining : [];
+  const shards = [
+    ...map.shards.slice(1, wanted).map(toAddress),
+    ...added.flatMap(({ cluster }) => addressOf(cluster) ?? []),
+  ];
   const { sharding: spec } = facts.cluster.spec;
   const settings = spec && {
     // Without hints in the spec, keep those that an administrator has set through the API.
