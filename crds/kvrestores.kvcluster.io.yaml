@@ -5,6 +5,8 @@ metadata:
   name: kvrestores.kvcluster.io
   annotations:
     kvcluster.io/crd-schema-version: "1"
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: kvcluster.io
   names:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 761aba81eae3d41a2dec6f4d609e0e74
+# chart 44ed7a8e0411fdac41950cc773e0ad97
 ---
 apiVersion: v1
 kind: Namespace
@@ -51,6 +51,8 @@ metadata:
     app.kubernetes.io/part-of: kvcluster
   annotations:
     kvcluster.io/crd-schema-version: "1"
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: kvcluster.io
   names:
@@ -302,6 +304,8 @@ metadata:
     app.kubernetes.io/part-of: kvcluster
   annotations:
     kvcluster.io/crd-schema-version: "1"
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: kvcluster.io
   names:

@@ -71,6 +71,7 @@ if (import.meta.main && process.platform === "linux") {
   try {
     buildAddon(process.arch);
   } catch (error) {
-    console.log(`Nodes will run without the native add-on, which is slower. ${error}`);
+    const reason = error instanceof Error ? error.message : error;
+    console.log(`Nodes will run without the native add-on, which is slower: ${reason}`);
   }
 }

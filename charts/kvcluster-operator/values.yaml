@@ -15,8 +15,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Default image of KVClusters without spec.image. A cluster keeps the image it was created with:
-# an upgrade of the operator restarts no node.
+# Default image of KVClusters without spec.image. A cluster keeps the image it was created with,
+# also when the operator is upgraded.
 nodeImage:
   # Must be set, too: `make images` builds localhost/kvcluster/node.
   repository: ""

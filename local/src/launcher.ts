@@ -270,7 +270,7 @@ export class Launcher {
         return `Estimated keys per shard: ${counts.join(", ")}`;
       }
       const { keys, revision } = await client.status({ signal });
-      return revision <= 1 ? "The store is empty" : `Found ${keys} keys at revision ${revision}`;
+      return revision <= 1 ? "The store is empty" : `Keys at revision ${revision}: ${keys}`;
     };
     return await keepTrying(describe, this.#waitOptions);
   }

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 761aba81eae3d41a2dec6f4d609e0e74
+# chart 44ed7a8e0411fdac41950cc773e0ad97
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

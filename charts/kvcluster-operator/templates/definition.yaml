@@ -6,6 +6,8 @@ metadata:
   name: kvclusters.kvcluster.io
   annotations:
     kvcluster.io/crd-schema-version: "1"
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
     helm.sh/resource-policy: keep
   labels:
     {{- include "kvcluster-operator.labels" . | nindent 4 }}

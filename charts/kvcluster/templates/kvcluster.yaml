@@ -1,4 +1,10 @@
 {{- $name := include "kvcluster.store.name" . }}
+{{- /* The API server checks the name, too, but it doesn't know which value to change. */}}
+{{- $lengthMax := kindIs "map" .Values.spec.sharding | ternary 48 52 }}
+{{- if or (gt (len $name) $lengthMax) (not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" $name)) }}
+{{- $value := .Chart.IsRoot | ternary "name" (printf "%s.name" .Chart.Name) }}
+{{- fail (printf "A KVCluster can't be named %s. Set the value %s to at most %d lower-case letters, digits and '-', beginning with a letter and ending with a letter or digit." $name $value $lengthMax) }}
+{{- end }}
 {{- $annotations := deepCopy (default (dict) .Values.annotations) }}
 {{- if hasKey .Values.spec "shardOf" }}
 {{- fail "Only the operator sets spec.shardOf. Set spec.sharding on the parent instead." }}

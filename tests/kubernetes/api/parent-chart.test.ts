@@ -86,6 +86,14 @@ for (const helm of helms) {
     assert.deepEqual(storesIn(await renderParent(...named)), ["other"]);
   });
 
+  test(`${helm} rejects a store's name that the API server would reject`, async () => {
+    const named = (length: number): string => `etcd.name=${"a".repeat(length)}`;
+    await renderParent(named(52));
+    await assert.rejects(renderParent(named(53)), /value etcd\.name to at most 52/);
+    await assert.rejects(renderParent(named(49), "etcd.spec.sharding.shards=2"), /at most 48/);
+    await assert.rejects(renderChart(clusterChart, ["name=1st"]), /named 1st\. Set the value name/);
+  });
+
   test(`${helm} gives a parent chart the documented names, which are the operator's`, async () => {
     const { data = {} } = all(await renderParent(), "ConfigMap")[0] ?? {};
     assert.deepEqual(data, JSON.parse(JSON.stringify(documented).replaceAll("shop-", "trial-")));

@@ -89,7 +89,12 @@ function buildCrd({ names, structure, columns, subresources }: Definition): Json
     kind: "CustomResourceDefinition",
     metadata: {
       name: `${names.plural}.${API_GROUP}`,
-      annotations: { [SCHEMA_VERSION_ANNOTATION]: String(SCHEMA_VERSION) },
+      annotations: {
+        [SCHEMA_VERSION_ANNOTATION]: String(SCHEMA_VERSION),
+        // Deleting a CRD deletes all objects of its kind, so Argo CD and Flux must never do that.
+        "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+        "kustomize.toolkit.fluxcd.io/prune": "disabled",
+      },
     },
     spec: { group: API_GROUP, names, scope: "Namespaced", versions: [version] },
   };
