@@ -47,7 +47,7 @@ export class SimShardMap {
   /** Whether that cluster has also lost its joining, so that it doesn't know of the store. */
   isUnjoined = false;
   #previous: MapState = NO_MAP;
-  /** The map that shard 0 lost in a rollback. The other shards use it until there's a newer one. */
+  /** The map that shard 0 lost in a rollback. The other shards use it until it's outdated. */
   #lost: MapState = NO_MAP;
   #delayed: { readonly request: ShardingRequest; readonly at: number }[] = [];
   readonly #home: World;

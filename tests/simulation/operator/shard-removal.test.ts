@@ -1,4 +1,4 @@
-/** The operator deletes the shards that have left the store, and none that shard 0 has forgotten. */
+/** The operator deletes the shards that have left the store, but none that shard 0 forgot. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MapState } from "../../../operator/testing/world/shard-map.ts";

@@ -188,7 +188,7 @@ function isShardOf(parent: KVCluster, cluster: KVCluster | null): boolean {
   return cluster?.spec.shardOf?.name === parent.metadata.name;
 }
 
-/** Whether a shard's own objects record that it was cleared to join a store, so it may have keys. */
+/** Whether a shard's own objects record that it may have joined a store, and so may have keys. */
 export function hasJoined({ cluster, claims }: ObservedShard): boolean {
   return cluster?.spec.shardOf?.joined === true || claims.some((one) => one.savedStatus?.joined);
 }
