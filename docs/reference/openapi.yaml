@@ -72,11 +72,11 @@ components:
         404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409, `CHANGE_REJECTED` 409, `INTERNAL`
         500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503, `SHARD_UNAVAILABLE` 503, `OVERLOADED` 503,
         `SHUTTING_DOWN` 503, `NOT_BOOTSTRAPPED` 503, `STARTING` 503, `REMOVED` 503, `CORRUPT` 503,
-        `NEWER_VERSION` 503, `IMPORT_IN_PROGRESS` 503, `DEMOTED` 409, `BACKUP_DISABLED` 409,
-        `SHARDING_INVALID` 400, `SHARDING_CONFLICT` 409, `IMPORT_CONFLICT` 409, `IMPORT_SHARDED`
-        409, `IMPORT_INVALID` 422, `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING` 503,
-        `STALENESS_EXCEEDED` 503, `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE` 503,
-        `NODE_LOST` 502"
+        `ROLLED_BACK` 503, `NEWER_VERSION` 503, `IMPORT_IN_PROGRESS` 503, `DEMOTED` 409,
+        `BACKUP_DISABLED` 409, `SHARDING_INVALID` 400, `SHARDING_CONFLICT` 409, `IMPORT_CONFLICT`
+        409, `IMPORT_SHARDED` 409, `IMPORT_INVALID` 422, `UPGRADE_PENDING` 503,
+        `SEALING_KEY_MISSING` 503, `STALENESS_EXCEEDED` 503, `DEADLINE_EXCEEDED` 504,
+        `OUTCOME_UNKNOWN` 504, `NO_NODE` 503, `NODE_LOST` 502"
     PutResponse:
       type: object
       required:
@@ -1012,6 +1012,49 @@ components:
               type: integer
               minimum: 0
               description: The store's revision
+            lineage:
+              type: object
+              required:
+                - index
+                - term
+                - epochs
+              properties:
+                index:
+                  type: integer
+                  minimum: 0
+                  description: Index of the last entry that the member knows to be committed
+                term:
+                  type: integer
+                  minimum: 0
+                  description: Term of that entry
+                epochs:
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - term
+                      - id
+                      - firstIndex
+                      - startedAtMs
+                    properties:
+                      term:
+                        type: integer
+                        minimum: 0
+                        description: The leader's term
+                      id:
+                        type: integer
+                        minimum: 0
+                        description: A random number that the leader drew
+                      firstIndex:
+                        type: integer
+                        minimum: 0
+                        description: Index of the leader's first entry
+                      startedAtMs:
+                        type: integer
+                        minimum: 0
+                        description: The leader's clock at its election, in ms since 1970
+                  description: The latest epochs up to that entry, oldest first and without gaps
+              description: Which leaders wrote the member's log. It tells two histories of a cluster apart
         leader:
           anyOf:
             - type: object
@@ -2594,7 +2637,10 @@ components:
             - removed
             - corrupt
             - incompatible
-          description: "`incompatible`: a newer version wrote the node's data, which is intact"
+            - rolledBack
+          description: "`incompatible`: a newer version wrote the node's data, which is intact. `rolledBack`:
+            the node has proof that its history lacks committed writes. It may have the only copy of
+            others"
         uptimeSeconds:
           type: number
         clusterId:
@@ -2835,7 +2881,10 @@ components:
             - removed
             - corrupt
             - incompatible
-          description: "`incompatible`: a newer version wrote the node's data, which is intact"
+            - rolledBack
+          description: "`incompatible`: a newer version wrote the node's data, which is intact. `rolledBack`:
+            the node has proof that its history lacks committed writes. It may have the only copy of
+            others"
         leader:
           anyOf:
             - type: object

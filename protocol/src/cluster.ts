@@ -2,6 +2,7 @@
 import Type from "typebox";
 import { count, flag, integer, nullable, strict } from "./fields.ts";
 import { MEMBER_NAME_PATTERN } from "./limits.ts";
+import { lineageSchema } from "./lineage.ts";
 import { type DocumentOf, jsonObject } from "./schema.ts";
 
 /** A learner replicates the log but doesn't vote (Raft dissertation, §4.2.1). */
@@ -86,6 +87,7 @@ export const clusterStatusSchema = jsonObject(
       lastTerm: count("Term of the last log entry"),
       lastIndex: count("Index of the last log entry, which may be uncommitted"),
       revision: count("The store's revision"),
+      lineage: Type.Optional(lineageSchema),
     }),
     leader: leaderField,
     members: Type.Array(clusterMember),

@@ -481,6 +481,15 @@ const serverErrors = {
     meaning: "This replica has diverged or its disk is damaged, so it serves no requests.",
     action: "Use another node, and replace this one.",
   },
+  ROLLED_BACK: {
+    status: 503,
+    title: "Node was rolled back",
+    retryable: true,
+    meaning:
+      "This node's history lacks committed writes, for example because volumes were restored " +
+      "from snapshots. The node serves no requests and leaves its data intact.",
+    action: "Use another node. If none serves, recover the store.",
+  },
   NEWER_VERSION: {
     status: 503,
     title: "Node is older than its data",
@@ -672,6 +681,7 @@ const nodeCodes: ReadonlySet<string> = new Set<ErrorCode>([
   "REMOVED",
   "CORRUPT",
   "NEWER_VERSION",
+  "ROLLED_BACK",
   "SEALING_KEY_MISSING",
   "STALENESS_EXCEEDED",
 ]);

@@ -155,6 +155,7 @@ export {
   leaseSummarySchema,
 } from "./leases.ts";
 export { defaultLimits, MEMBER_NAME_PATTERN } from "./limits.ts";
+export { containsLineage, type Epoch, type Fork, findFork, type Lineage } from "./lineage.ts";
 export {
   type ClusterHistory,
   clusterHistorySchema,

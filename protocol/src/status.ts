@@ -7,8 +7,12 @@ import { type DocumentOf, jsonObject, keyFields } from "./schema.ts";
 /** A node's lifecycle phase. */
 export type NodePhase = NodeStatus["phase"];
 const phase = Type.Enum(
-  ["blank", "starting", "serving", "draining", "removed", "corrupt", "incompatible"],
-  { description: "`incompatible`: a newer version wrote the node's data, which is intact" },
+  ["blank", "starting", "serving", "draining", "removed", "corrupt", "incompatible", "rolledBack"],
+  {
+    description:
+      "`incompatible`: a newer version wrote the node's data, which is intact. `rolledBack`: the " +
+      "node has proof that its history lacks committed writes. It may have the only copy of others",
+  },
 );
 
 /** A cluster-wide change that is waiting for some members. */

@@ -226,7 +226,8 @@ export type NodePhase =
   | "corrupt"
   | "removed"
   /** The node's version is too old for its data, which is intact. */
-  | "incompatible";
+  | "incompatible"
+  | "rolledBack";
 
 /** A node's response to the operator's query, or `unreachable` if none came in time. */
 export type NodeView =

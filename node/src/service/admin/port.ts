@@ -22,7 +22,7 @@ export interface AdminPort extends Omit<NodeService, "replica" | "writeGuard" | 
  * Returns the given replica, or throws if the node is in a phase in which it can't serve requests.
  *
  * @param replica what `node.replica()` returned
- * @throws ApiError NOT_BOOTSTRAPPED, STARTING, REMOVED, CORRUPT, NEWER_VERSION
+ * @throws ApiError NOT_BOOTSTRAPPED, STARTING, REMOVED, CORRUPT, NEWER_VERSION, ROLLED_BACK
  */
 export function requireServing<R>(node: AdminPort, replica: R | null): R {
   switch (node.phase()) {
@@ -39,6 +39,8 @@ export function requireServing<R>(node: AdminPort, replica: R | null): R {
       );
     case "incompatible":
       throw new ApiError("NEWER_VERSION", node.dataError() ?? "");
+    case "rolledBack":
+      throw new ApiError("ROLLED_BACK", node.dataError() ?? "");
     case "serving":
     case "draining":
       if (replica === null) throw new ApiError("STARTING", "this node is not serving yet");
