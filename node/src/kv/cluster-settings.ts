@@ -10,7 +10,7 @@ import { nothingToReencrypt, type ReencryptionView, reencryptionAfter } from "./
 import type { ClusterSettings, Command, SealingKey } from "./types.ts";
 
 /** The highest feature version that this binary supports. Never decreases; at most 255. */
-export const FEATURE_VERSION = 1;
+export const FEATURE_VERSION = 2;
 
 /** The revision of a new store. */
 const FIRST_REVISION = 1;
