@@ -67,6 +67,9 @@ export type ShardBackupStatus = DocumentOf<typeof shardBackupStatusSchema>;
 export const shardBackupStatusSchema = jsonObject({
   shard: wholeNumber,
   clusterId: Type.String(),
+  isUnreachable: Type.Optional(
+    flag("True if the shard's leader didn't respond. Only `problems` then describes its backups"),
+  ),
   isEnabled: flag("Whether the leader has the setting `backup.url`"),
   isListed: flag("False until the leader has listed the archive to find its periods and tests"),
   isFlushing: flag("Whether the leader is still uploading or listing for `POST /v1/backup/flush`"),
@@ -149,6 +152,8 @@ export interface RestorePlan {
   readonly readOnlyReason?: string;
   /** The latest point that the archive could restore when the restore was planned. */
   readonly latest: RestorePoint;
+  /** By directory: the revision after which a shard has no changes, as shard 0's log proves. */
+  readonly idleSince?: Readonly<Record<string, number>>;
   /** The outcome of promoting a standby. Present only with `--promote`. */
   readonly promotion?: {
     /** The most time's worth of writes, in ms, that promoting the standby may lose. 0 if none. */

@@ -6,7 +6,7 @@ import type { ArchiveState } from "../kv/index.ts";
 import { decide, type LeaderPosition, type RestorePosition, type Tail } from "./history.ts";
 import { type Marker, type NamedTimeline, timelineName } from "./names.ts";
 import { ArchiveError } from "./ports.ts";
-import { type PromotionRequest, promote } from "./read/promotion.ts";
+import { begunPromotion, type PromotionRequest, promote } from "./read/promotion.ts";
 import { Timelines } from "./read/timelines.ts";
 
 const NOW_MS = 1_800_000_000_000;
@@ -62,6 +62,8 @@ async function decideRestore(store: MemoryStore, change: Partial<RestorePosition
 
 function promoteAs(archive: SampleArchive, standby: string, more: Partial<PromotionRequest> = {}) {
   return promote({
+    acceptsLoss: false,
+    readEnd: async (store) => store,
     ...{ archive, standby, timeline: null, isForced: false, nowMs: () => NOW_MS },
     wait: (awaited) => Promise.reject(new Error(`waiting for ${awaited}`)),
     check: () => Promise.resolve(),
@@ -262,4 +264,14 @@ test("if the old primary kept writing during a failover, its data is restored on
   begin(store, ["c", 21], { parent: "a", origin: "resume" });
   assert.equal((await decideRestore(store, { timeline: "c" })).type, "demote");
   assert.partialDeepStrictEqual(await decideRestore(store), { type: "branch", store: { id: "b" } });
+});
+
+test("a forced promotion that would drop archived writes fences the primary only if that loss is accepted", async () => {
+  const archive = begin(new MemoryStore(), ["a", 1]).log(20, 25);
+  const begun = async () => begunPromotion(await new Timelines(archive.store).readAll(), "s");
+  await assert.rejects(promoteAs(archive, "s", { isForced: true }), { code: "ARCHIVE_GAP" });
+  assert.equal(await begun(), null);
+  const { target } = await promoteAs(archive, "s", { isForced: true, acceptsLoss: true });
+  assert.deepEqual(target, { type: "revision", revision: 10 });
+  assert.deepEqual(await begun(), { standby: "s", isForced: true });
 });

@@ -23,7 +23,6 @@ import { chainsOf, includes, notRestorable } from "./periods.ts";
 import { ArchiveError } from "./ports.ts";
 import {
   endMsOf,
-  endsInGap,
   isDemoted,
   pinTarget,
   type StoreCatalog,
@@ -73,6 +72,8 @@ export interface RestorePosition {
   readonly target: RestoreTarget;
   /** The store's name if it restores itself after losing its data. Null for a manual restore. */
   readonly resuming: StoreName | null;
+  /** Whether "latest" may drop archived writes that can't be restored. */
+  readonly acceptsLoss?: boolean;
   readonly nowMs: number;
 }
 
@@ -323,7 +324,7 @@ function decideRestore(history: History, position: RestorePosition): RestoreDeci
   }
   const branch = {
     store,
-    target: pinTarget(store, target),
+    target: pinTarget(store, target, position.acceptsLoss),
     firstRevision: revisionAbove(revisionsOf(history), nowMs),
   };
   if (isReplaced(history, store))
@@ -375,11 +376,11 @@ function decidePromotion(history: History, position: PromotionPosition): Promoti
     const message = `the primary has continued as ${describeTimeline(successor)}: ${advice}`;
     throw new ArchiveError("TIMELINE_AMBIGUOUS", message);
   }
-  const revision = store.periods.at(-1)?.to.revision ?? 0;
   return {
     type: "branch",
     store,
-    target: pinTarget(store, endsInGap(store) ? { type: "revision", revision } : LATEST),
+    // `promote` reads the logs, and then checks what this point would drop.
+    target: pinTarget(store, LATEST, true),
     firstRevision: revisionAbove(revisionsOf(history), nowMs),
     unfenced: store.shards.filter(({ markers }) => fencesOf(markers).length === 0),
     isLossless,

@@ -5,7 +5,7 @@
 
 export { type Catalog, idsMarked, walk } from "./catalog.ts";
 export { incompleteListing, withCheckedListings } from "./checked-listings.ts";
-export { type Branch, decide, type History, isReplaced } from "./history.ts";
+export { type Branch, chooseTimeline, decide, type History, isReplaced } from "./history.ts";
 export {
   directoryOf,
   type FullBackup,
@@ -30,15 +30,29 @@ export {
 } from "./ports.ts";
 export { type LogPiece, listSegments, readFull, readLog } from "./read/downloads.ts";
 export { checkLayout, type RestoredShard, readLayout } from "./read/layout.ts";
-export { openLastSegment, type Promotion, promote } from "./read/promotion.ts";
+export { begunPromotion, openLastSegment, type Promotion, promote } from "./read/promotion.ts";
+export { awaitEnd, type EndRequest, type RevisionListener, readEnd } from "./read/store-end.ts";
 export { listTimelines, summarize, Timelines } from "./read/timelines.ts";
-export { endMsOf, endsInGap, isDemoted, pinTarget, type StoreCatalog } from "./store-catalog.ts";
+export {
+  endMsOf,
+  endsInGap,
+  findLoss,
+  isDemoted,
+  numberOf,
+  pinTarget,
+  type StoreCatalog,
+  verifiedPeriodsOf,
+} from "./store-catalog.ts";
 export {
   Archiver,
   BACKUP_ACTIONS,
   type BackupAction,
-  combineReports,
-  type ShardReport,
 } from "./write/archiver.ts";
-export type { ArchiverOptions, Destination } from "./write/setup.ts";
+export {
+  combineReports,
+  type SilentShard,
+  type StorePoint,
+  withSilentShards,
+} from "./write/reports.ts";
+export type { ArchiverOptions, Destination, ShardReport } from "./write/setup.ts";
 export type { WriteHold } from "./write/write-hold.ts";

@@ -12,7 +12,7 @@
  *   SHARD/markers/TYPE-TIME-…                              see `Marker`
  */
 import type { RestorePoint, RestoreTestSummary, StoreName } from "@kvcluster/protocol";
-import { TIMELINE_ORIGINS, type Timeline } from "../kv/index.ts";
+import { type ClusterSettings, TIMELINE_ORIGINS, type Timeline } from "../kv/index.ts";
 
 export const TIMELINES = "timelines";
 const HOUR_MS = 3_600_000;
@@ -65,6 +65,9 @@ export interface StateSample extends RestorePoint {
  * - "confirmed": that leader found no competing claim, and uploads.
  * - "promoted": standby `id` takes over, so the primary stays read-only. Its body authenticates it.
  * - "withdrawn": cancels the "promoted" marker with the same ID and time.
+ * - "unverified": the leader uploads although a shard's directory may be that of a copy of the
+ *   store. `id` is TERM.DIRECTORY, and that directory counts only up to the revision `index`.
+ * - "verified": cancels the "unverified" markers for its directory, up to its term.
  */
 export type Marker = { readonly timeMs: number } & Subject &
   (({ readonly type: "tested" } & RestoreTestSummary) | { readonly type: PlainMarkerType });
@@ -77,6 +80,8 @@ const PLAIN_MARKER_TYPES = [
   "confirmed",
   "promoted",
   "withdrawn",
+  "unverified",
+  "verified",
 ] as const;
 
 /** What an event in the archive is about: a backup, log file, leader or standby, by its ID. */
@@ -103,6 +108,14 @@ export function inheritedIdOf(timeline: string, clusterId: string): string {
   );
   const mixed = ((Math.imul(one, 0x9e3779b1) + other) >>> 0).toString(16).padStart(8, "0");
   return clusterId.slice(0, -8) + mixed;
+}
+
+/** Returns the archive directories of shards 1 and up, as shard 0's settings name them. */
+export function shardDirectoriesOf({ sharding, archive }: ClusterSettings): readonly string[] {
+  return (sharding?.map.shards.slice(1) ?? []).map(({ clusterId }) => {
+    const isInherited = archive?.inheritedShards.includes(clusterId) === true;
+    return directoryOf(isInherited ? inheritedIdOf(archive.timeline.id, clusterId) : clusterId);
+  });
 }
 
 /** Creates a random timeline ID of 32 hexadecimal digits, like a cluster ID. */

@@ -2,6 +2,7 @@
 
 import type { RestorablePeriod, RestorePoint, RestoreTarget } from "@kvcluster/protocol";
 import { describePoint } from "@kvcluster/protocol";
+import type { Limits } from "./markers.ts";
 import { type FullBackup, type LogRange, type StateSample, UNKNOWN_REVISION } from "./names.ts";
 import { ArchiveError } from "./ports.ts";
 
@@ -80,6 +81,18 @@ export function chainsOf({ ranges, fulls }: Coverage): readonly Chain[] {
 
 export function periodsOf(coverage: Coverage): readonly RestorablePeriod[] {
   return chainsOf(coverage).map(({ from, to }) => ({ from, to }));
+}
+
+/** Ends a shard's periods at the lowest limit for its directory. */
+export function limited(
+  periods: readonly RestorablePeriod[],
+  directory: string,
+  limits: readonly (Limits | undefined)[],
+): readonly RestorablePeriod[] {
+  const max = Math.min(...limits.map((one) => one?.[directory] ?? END.revision));
+  return periods
+    .filter(({ from }) => from.revision <= max)
+    .map(({ from, to }) => ({ from, to: { ...to, revision: Math.min(to.revision, max) } }));
 }
 
 /** Compares a point with a target: negative if it's earlier, and positive if it's later. */

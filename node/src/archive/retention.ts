@@ -4,6 +4,7 @@
  * bucket's names alone, so it can be interrupted anywhere.
  */
 import { type Catalog, idsMarked, listNames, walk } from "./catalog.ts";
+import { verifies } from "./markers.ts";
 import {
   fullPath,
   LOG_ID,
@@ -51,17 +52,38 @@ export interface RetentionFacts extends Catalog {
   readonly isHome?: boolean;
   /** Whether the bucket is full. If so, expired backups are deleted without a grace period. */
   readonly isFull?: boolean;
+  /** The last revision that all shards have archived. It stays restorable, however old it is. */
+  readonly storeRevision?: number | undefined;
+}
+
+function oldestKept(
+  { fulls, storeRevision = Number.POSITIVE_INFINITY }: RetentionFacts,
+  policy: RetentionPolicy,
+  nowMs: number,
+): Catalog["fulls"][number] | undefined {
+  const firstRecent = fulls.findIndex(({ timeMs }) => timeMs > nowMs - policy.retentionMs);
+  const beforePeriod = (firstRecent < 0 ? fulls.length : firstRecent) - 1;
+  const needed = fulls.findLastIndex(({ revision }) => revision <= storeRevision);
+  return fulls[Math.max(0, Math.min(beforePeriod, needed, fulls.length - policy.fullBackupsMin))];
+}
+
+/** Returns canceled "unverified" markers, and in a later pass the markers that canceled them. */
+function settledMarkers(markers: readonly Marker[]): readonly Marker[] {
+  return markers.filter((marker) =>
+    marker.type === "verified"
+      ? !markers.some((one) => verifies(marker, one))
+      : marker.type === "unverified" && markers.some((one) => verifies(one, marker)),
+  );
 }
 
 /** Plans a retention pass. Pure. @returns null (delete nothing) without a usable full backup */
 export function planRetention(
-  { fulls, manifests, markers, ranges, samples, partIds, isHome, isFull }: RetentionFacts,
+  facts: RetentionFacts,
   policy: RetentionPolicy,
   nowMs: number,
 ): RetentionPlan | null {
-  const firstRecent = fulls.findIndex(({ timeMs }) => timeMs > nowMs - policy.retentionMs);
-  const beforePeriod = (firstRecent < 0 ? fulls.length : firstRecent) - 1;
-  const oldest = fulls[Math.max(0, Math.min(beforePeriod, fulls.length - policy.fullBackupsMin))];
+  const { fulls, manifests, markers, ranges, samples, partIds, isHome, isFull } = facts;
+  const oldest = oldestKept(facts, policy, nowMs);
   if (oldest === undefined) return null;
   const tests = markers.filter((one) => one.type === "tested");
   const isUsable = (id: string): boolean => fulls.some((one) => one.id === id);
@@ -99,6 +121,7 @@ export function planRetention(
     ...markers.filter((one) => one.type === "expired" && one.timeMs <= abandonedBeforeMs),
     ...markers.filter((one) => one.type === "damaged" && one.index < oldestIndex),
     ...markers.filter(({ type, id }) => WRITER_MARKERS.has(type) && termOfWriter(id) < oldestTerm),
+    ...settledMarkers(markers).filter(({ timeMs }) => timeMs <= abandonedBeforeMs),
     ...tests.slice(0, -TEST_MARKERS_KEPT).filter((one) => one !== passed),
   ];
   const kept = listed.filter((one) => !(isFull && expiring.includes(one)));

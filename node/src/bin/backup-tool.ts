@@ -31,7 +31,7 @@ import {
   pruneTimeline,
   readRecipient,
 } from "../backup/restore/maintenance.ts";
-import { isEmpty, planPromotion, planRestore } from "../backup/restore/plan.ts";
+import { isEmpty, planPromotion, planRestore, planStandby } from "../backup/restore/plan.ts";
 import { awaitTime, findOwnTimeline } from "../backup/restore/reach.ts";
 import type { Reader } from "../backup/restore/reader.ts";
 import { parsePlan, restoreArchive } from "../backup/restore/restore.ts";
@@ -63,6 +63,7 @@ const options = {
   "own-timeline": text,
   "optional-own-timeline": text,
   to: text,
+  "accept-loss": flag,
   "no-wait": flag,
   scratch: text,
   progress: flag,
@@ -145,7 +146,7 @@ function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryK
   const warn = (message: string) => process.stderr.write(`warning: ${message}\n`);
   const notReady = (): void => writeStatus(flags["status-file"], null);
   notReady();
-  const waits = flags.follow || flags.promote === "planned";
+  const waits = flags["plan-file"] !== undefined || flags.promote === "planned";
   const store = withRetries(openStore(url), {
     outageMsMax: waits ? Number.POSITIVE_INFINITY : OUTAGE_MS_MAX,
     signal: ending.signal,
@@ -164,6 +165,7 @@ function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryK
     }),
     timeline: flags.timeline ?? null,
     target: readTarget(flags.to ?? "latest"),
+    acceptsLoss: flags["accept-loss"] === true,
     scratch: () => {
       scratch ??= createScratch(flags.scratch ?? tmpdir());
       return scratch;
@@ -211,27 +213,27 @@ async function restore(url: string, flags: Flags, argv: readonly string[]): Prom
 
 /**
  * Runs the `plan` command. With `--allow-empty`, an empty archive isn't an error. `--owner` names
- * the store that restores itself (NAMESPACE/NAME), and `--standby` the standby to promote.
+ * the store that restores itself (NAMESPACE/NAME), and `--standby` the standby to promote, or
+ * with `--follow` the one that is about to follow.
  */
 async function plan(reader: Reader, { promote, ...flags }: Flags, url: string): Promise<object> {
   if (await isEmpty(reader)) {
     await assertNeverUsed(url);
     if (flags["allow-empty"]) return { isEmpty: true };
   }
+  const standby = createHash("sha256")
+    .update(flags.standby ?? randomUUID())
+    .digest("hex")
+    .slice(0, 16);
   if (promote === undefined) {
+    if (flags.follow) return await planStandby(reader, standby);
     const [namespace = "", name = ""] = flags.owner?.split("/") ?? [];
     const isImplicit = flags["allow-empty"] && !reader.timeline && reader.target.type === "latest";
     return await planRestore(reader, isImplicit ? { namespace, name } : null);
   }
   if (promote !== "planned" && promote !== "forced")
     throw new UsageError("--promote must be planned or forced");
-  const standby = createHash("sha256")
-    .update(flags.standby ?? randomUUID())
-    .digest("hex");
-  return await planPromotion(reader, {
-    isForced: promote === "forced",
-    standby: standby.slice(0, 16),
-  });
+  return await planPromotion(reader, { isForced: promote === "forced", standby });
 }
 
 async function list({ store }: Reader): Promise<object> {

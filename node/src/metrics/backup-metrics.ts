@@ -12,6 +12,7 @@ import {
 } from "./definition.ts";
 
 const REPORTER = "Only the leader reports it.";
+const STORE_REPORTER = "Only the leader of shard 0 reports it.";
 
 type Read = (status: ShardBackupStatus) => number | null | undefined;
 
@@ -42,6 +43,16 @@ export const backupMetrics: readonly PulledMetric[] = [
     "kvcluster_backup_lag_seconds",
     `Age of the oldest entry that isn't archived. ${REPORTER}`,
     ({ backup }) => single(backup?.status && lagSecondsOf(backup.status)),
+  ),
+  seconds(
+    "kvcluster_backup_store_lag_seconds",
+    `Age of the last point that all shards have archived, or 0 if it's current. ${STORE_REPORTER}`,
+    ({ backup }) => single(backup?.store && backup.store.lagMs / 1000),
+  ),
+  seconds(
+    "kvcluster_backup_store_restorable_until_timestamp_seconds",
+    `Time of the last point that all shards have archived. ${STORE_REPORTER}`,
+    ({ backup }) => single(backup?.store?.point && backup.store.point.timeMs / 1000),
   ),
   ratio(
     "kvcluster_backup_log_usage_ratio",

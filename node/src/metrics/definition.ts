@@ -4,7 +4,7 @@
  * codes, reasons, members; never a key, a subject or an address.
  */
 
-import type { ClientLimitName, ShardBackupStatus } from "@kvcluster/protocol";
+import type { ClientLimitName, RestorePoint, ShardBackupStatus } from "@kvcluster/protocol";
 import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
 import type { Identity, NodePhase, ReplicaStatus, StorageStats } from "../replica/index.ts";
@@ -60,6 +60,7 @@ export interface Snapshot {
   /** The backup statistics, or null if backups are off. Only the leader has a status. */
   readonly backup: {
     readonly status: ShardBackupStatus | null;
+    readonly store?: { readonly point: RestorePoint | undefined; readonly lagMs: number } | null;
     readonly gaps: number;
     readonly requests: readonly { call: string; outcome: string; count: number }[];
   } | null;

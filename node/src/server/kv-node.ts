@@ -7,7 +7,7 @@
 import { statfsSync } from "node:fs";
 import type { Alarm, ShardBackupStatus } from "@kvcluster/protocol";
 import type { Logger } from "pino";
-import { Archiver, BACKUP_ACTIONS, type ShardReport } from "../archive/index.ts";
+import { Archiver, BACKUP_ACTIONS, type ShardReport, type StorePoint } from "../archive/index.ts";
 import type { CountedDestination, RequestCount } from "../backup/restore/destination.ts";
 import type { Config } from "../config/index.ts";
 import { type Command, isSharded, toBound } from "../kv/index.ts";
@@ -372,13 +372,19 @@ export class KvNode implements NodeService {
   /** Returns backup statistics, or null if backups are off. Only a leader has a status. */
   backupStats(): {
     readonly status: ShardBackupStatus | null;
+    readonly store: StorePoint | null;
     readonly gaps: number;
     readonly requests: readonly RequestCount[];
   } | null {
     const requests = this.#setup.destination?.requests();
     const archiver = this.#running?.archiver;
     return requests
-      ? { status: archiver?.status() ?? null, gaps: archiver?.gaps ?? 0, requests }
+      ? {
+          status: archiver?.status() ?? null,
+          store: archiver?.storePoint() ?? null,
+          gaps: archiver?.gaps ?? 0,
+          requests,
+        }
       : null;
   }
 

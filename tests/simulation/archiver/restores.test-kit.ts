@@ -15,6 +15,7 @@ import {
   decodeRecord,
   hasKey,
   type KvRecord,
+  NO_LEASE,
   TAG_KEY,
   toBound,
 } from "../../../node/src/kv/index.ts";
@@ -98,7 +99,11 @@ export class Restores {
     const { system, coverage } = this.#world;
     this.#revisionAtTime = null;
     try {
-      const records = await this.#restore(store, system.archive.pinTarget(store, wanted), states);
+      const { pinTarget, readEnd, tracer } = system.archive;
+      const archive = this.#archive;
+      const trace = tracer({ archive, createEngine: () => Promise.resolve(new MemoryEngine()) });
+      const ended = await readEnd({ archive, target: wanted, trace }, store);
+      const records = await this.#restore(ended, pinTarget(ended, wanted, true), states);
       coverage.count(`restores to ${wanted.type}`);
       return records;
     } catch (error) {
@@ -159,6 +164,7 @@ export class Restores {
         }
         owners.push(key);
         this.#checkRecord({ key, record }, built, shard.target);
+        if (end?.type === "revision") this.#checkIdle({ key, record }, end.revision);
         if (record !== undefined) restored.set(key, record);
       }
     }
@@ -201,6 +207,18 @@ export class Restores {
       return `${key} at ${revision} is of ${record?.modRevision}, not of ${expected?.modRevision}`;
     });
     if (record !== undefined) this.#open(record.value);
+  }
+
+  /** Checks that a shard whose archive ends before a revision has missed only a lease's end. */
+  #checkIdle(
+    { key, record }: { readonly key: string; readonly record: KvRecord | undefined },
+    revision: number,
+  ): void {
+    const expected = this.#truth.versions(key).findLast((one) => one.revision <= revision)?.record;
+    const mayHaveExpired = expected === undefined && record?.lease !== NO_LEASE;
+    assertProperty(mayHaveExpired || sameRecord(record, expected), PROPERTIES.exact, () => {
+      return `the shard of ${key} wasn't idle up to revision ${revision}`;
+    });
   }
 
   /** Checks that the members once had the restored state, and that it matches a target time. */

@@ -15,6 +15,11 @@ const SEEDS_MAX = 20;
 const RUNS: readonly (readonly [Partial<BranchingScenario>, ...string[]])[] = [
   [{ events: ["rollback", "clone", "rival clone"] }, "branches", "reported points restored"],
   [{ events: ["rollback", "rival clone"], shards: 2 }, "branches", "restores to time"],
+  [
+    { events: ["shard outage"], shards: 2 },
+    "restores that name a loss",
+    "restores beyond an idle shard",
+  ],
   [{ events: ["lost quorum"], eventCount: 5 }, "recoveries from the archive"],
   [
     { events: ["lost site", "restore"], eventCount: 5, clockErrorMs: 3_600_000 },

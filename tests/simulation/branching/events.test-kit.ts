@@ -24,6 +24,7 @@ export class Events {
     "leader crash": (site) => this.#crashLeader(site),
     restart: (site) => this.#restart(site),
     partition: (site) => site.isolate(this.#leaderOf(site), this.#someTimeUs()),
+    "shard outage": (site) => this.#stopShard(site),
     "bucket fault": async (site) => site.bucket.beginFault(),
     "canceled demotion": (site) => this.#cancelDemotion(site),
     rollback: (site) => this.#startCopy(site, "rollback"),
@@ -97,6 +98,15 @@ export class Events {
     const volume = this.#leaderOf(site);
     site.crash(site.nodes.filter((node) => node.volume === volume));
     await this.#wait();
+    site.start();
+  }
+
+  /** Restarts a store without one of its shards, which returns some seconds later. */
+  async #stopShard(site: Site): Promise<void> {
+    const { shard } = this.#random.pick(site.volumes);
+    site.crash();
+    site.start(site.volumes.filter((one) => one.shard !== shard));
+    await this.#world.sleep(this.#random.between(1_000_000, 5_000_000));
     site.start();
   }
 

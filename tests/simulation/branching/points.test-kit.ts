@@ -2,6 +2,7 @@
 import type { RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
 import type { StoreCatalog } from "../../../node/src/archive/index.ts";
 import { codeOf } from "../../../node/src/replica/index.ts";
+import { recordsOf } from "../archiver/restores.test-kit.ts";
 import { assertProperty, Violation } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { Contents } from "./client-record.test-kit.ts";
@@ -77,12 +78,41 @@ export class Points {
     if (stores.length === 0) return;
     const store = random.pick(stores);
     await this.#check(store, this.#pick(random.pick(this.#advertised(store))));
+    if (store.shards.length > 1) await this.checkLatest(store);
     const running = this.#sites.filter(({ isDestroyed }) => !isDestroyed);
     if (running.length > 0) await this.#checkReported(stores, random.pick(running));
     if (this.#restored.length === 0) return;
     const { timeline, point } = random.pick(this.#restored);
     const earlier = stores.find(({ id }) => id === timeline);
     if (earlier !== undefined && this.#includes(earlier, point)) await this.#check(earlier, point);
+  }
+
+  /**
+   * Asserts that a restore of the latest point is exact, and that it has every key of every shard's
+   * archive or names that shard. @returns the error that stops such a restore, or null
+   */
+  async checkLatest(listed: StoreCatalog): Promise<Error | null> {
+    const world = this.#world;
+    const { findLoss } = world.system.archive;
+    if (world.hasLost(listed, /./)) return null;
+    const replay = new Replay(world);
+    const store = await replay.readEnd(listed);
+    const loss = findLoss(store);
+    if (loss?.code === "ARCHIVE_GAP") return loss;
+    const point = { type: "revision", revision: store.periods.at(-1)?.to.revision ?? 0 } as const;
+    const { contents } = await replay.build(store, point);
+    this.#compare(contents, { timeline: store.id, point }, this.#sitesOn(store.id));
+    for (const [shard, catalog] of store.shards.entries()) {
+      const { engine } = await replay.advance(shard, catalog, { type: "latest" });
+      const dropped = [...recordsOf(engine).keys()].filter((key) => !contents.has(key));
+      const isNamed =
+        dropped.length === 0 || loss?.message.includes(` on shard ${shard} `) === true;
+      assertProperty(isNamed, PROPERTIES.complete, () => `${store.id} drops ${dropped}: ${loss}`);
+    }
+    if (loss !== null) world.coverage.count("restores that name a loss");
+    if (Object.keys(store.end?.idleSince ?? {}).length > 0)
+      world.coverage.count("restores beyond an idle shard");
+    return loss;
   }
 
   /** Restores and checks the last revision of every period that the archive can restore. */

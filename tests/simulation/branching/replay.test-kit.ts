@@ -34,10 +34,18 @@ export class Replay {
     this.#world = world;
   }
 
+  /** Reads the end of a store's logs. @throws ArchiveError */
+  readEnd(store: StoreCatalog, target: RestoreTarget = { type: "latest" }): Promise<StoreCatalog> {
+    const { readEnd, tracer } = this.#world.system.archive;
+    const archive = { store: this.#world.contents, cipher: NO_CIPHER };
+    const trace = tracer({ archive, createEngine: () => Promise.resolve(new MemoryEngine()) });
+    return readEnd({ archive, target, trace }, store);
+  }
+
   /** Builds the store's state at a restore target. @throws ArchiveError */
   async build(store: StoreCatalog, wanted: RestoreTarget): Promise<BuiltStore> {
     const { pinTarget, readLayout, checkLayout } = this.#world.system.archive;
-    const target = pinTarget(store, wanted);
+    const target = pinTarget(store, wanted, true);
     const replay = async (catalog: Catalog, until: RestoreTarget) =>
       (await new Replay(this.#world).advance(0, catalog, until)).machine.summary;
     const archive = { store: this.#world.contents, cipher: NO_CIPHER };

@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { posix } from "node:path";
 import { test } from "node:test";
 import { segmentName } from "../../../node/src/archive/names.ts";
+import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
 import { PREFIXES } from "./client-record.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 import { Sites } from "./sites.test-kit.ts";
-import { type BranchingScenario, World } from "./world.test-kit.ts";
+import { type BranchingScenario, NO_CIPHER, World } from "./world.test-kit.ts";
 
 const system = await loadSystem(shippedSource);
 
@@ -63,4 +64,115 @@ test("a shard's leader uploads its latest shard state record again if the archiv
     const path = pathsOf(world, states).at(-1) ?? assert.fail();
     world.contents.objects.delete(path);
     await sites.require(first, "the sample", () => world.contents.objects.has(path));
+  }));
+
+/** Restarts a site with only one of its shards. */
+function runOnly(site: Site, shard: number): void {
+  site.crash();
+  site.start(site.volumes.filter((one) => one.shard === shard));
+}
+
+/** Waits until a shard has uploaded all the revisions that it has. */
+function uploaded({ sites }: Stage, site: Site, shard: number): Promise<void> {
+  return sites.require(site, `the upload of shard ${shard}`, () => {
+    const status = site.leader(shard)?.archiver.status();
+    return status?.isRestorable === true && status.archivedRevision === status.revision;
+  });
+}
+
+async function write({ sites }: Stage, site: Site, shard: 0 | 1): Promise<void> {
+  await sites.require(site, "a write", () => site.write(PREFIXES[shard]));
+}
+
+/** Checks a restore of the latest point. @returns why it stops, or "" if it has all writes */
+function restoreLatest({ world, sites: { points } }: Stage): Promise<string> {
+  return world.pause(async () => {
+    const [store = assert.fail()] = await new system.archive.Timelines(world.contents).readAll();
+    return (await points.checkLatest(store))?.message ?? "";
+  });
+}
+
+test("writes stay restorable while an idle shard is down, after a restart and beyond the retention period", () => {
+  const { archiver } = new World(system, 1, {}).scenario;
+  return play({ shards: 2, archiver: { ...archiver, retentionMs: 1000 } }, async (stage) => {
+    const { world, sites, first } = stage;
+    await write(stage, first, 1);
+    for (const shard of [0, 1]) await uploaded(stage, first, shard);
+    runOnly(first, 0);
+    await write(stage, first, 0);
+    await world.sleep(20_000_000);
+    await write(stage, first, 0);
+    await uploaded(stage, first, 0);
+    assert.equal(await restoreLatest(stage), "");
+    const lagMs = () => first.leader(0)?.archiver.storePoint()?.lagMs ?? assert.fail();
+    assert.ok(lagMs() >= 20_000);
+    first.start();
+    await sites.require(first, "the store's point", () => lagMs() === 0);
+  });
+});
+
+test("a restore names the writes that it would drop if a shard that is down hasn't archived its own", () =>
+  play({ shards: 2 }, async (stage) => {
+    const { first } = stage;
+    first.bucket.beginOutage(1_000_000);
+    await write(stage, first, 1);
+    runOnly(first, 0);
+    await write(stage, first, 0);
+    await uploaded(stage, first, 0);
+    assert.match(await restoreLatest(stage), /changes of shard 1\. .* writes: 1 on shard 0/);
+  }));
+
+test("a shard that restarts while shard 0 is down uploads the writes that it has acknowledged", () =>
+  play({ shards: 2 }, async (stage) => {
+    const { sites, first } = stage;
+    first.bucket.beginOutage(1_000_000);
+    await write(stage, first, 1);
+    runOnly(first, 1);
+    await uploaded(stage, first, 1);
+    assert.match(await restoreLatest(stage), /writes: 1 on shard 1/);
+    first.start();
+    await sites.require(first, "all writes", async () => (await restoreLatest(stage)) === "");
+  }));
+
+test("a restore doesn't mix a clone's shard 0 with the original's writes on a shard that the clone doesn't run", () =>
+  play({ shards: 2 }, async (stage) => {
+    const { world, sites, first } = stage;
+    const home = `${first.leader(0)?.archiver.report()?.directory}/`;
+    const [origin, before] = [first.snapshot(), pathsOf(world, home)];
+    await write(stage, first, 1);
+    await uploaded(stage, first, 1);
+    first.destroy();
+    // The original's shard 0 didn't reach the bucket after it was copied.
+    for (const path of pathsOf(world, home))
+      if (!before.includes(path)) world.contents.objects.delete(path);
+    const copy = sites.add(origin);
+    runOnly(copy, 0);
+    for (let count = 0; count < 3; count += 1) await write(stage, copy, 0);
+    await uploaded(stage, copy, 0);
+    assert.match(await restoreLatest(stage), /writes: 1 on shard 1/);
+  }));
+
+test("a restore from a store that keeps writing waits until all shards have archived the earlier writes", () =>
+  play({ shards: 2, thinkUs: 20_000 }, async ({ world, sites, first }) => {
+    const { awaitEnd, findLoss, Timelines, tracer } = system.archive;
+    first.startClients();
+    await sites.require(
+      first,
+      "a loss",
+      async () => (await restoreLatest({ world, sites, first })) !== "",
+    );
+    const archive = { store: world.contents, cipher: NO_CIPHER };
+    const trace = tracer({ archive, createEngine: async () => new MemoryEngine() });
+    const [listed = assert.fail()] = await new Timelines(world.contents).readAll();
+    const store = await awaitEnd(
+      {
+        ...{ archive, target: { type: "latest" }, nowMs: () => world.wallMs },
+        trace: (...request) => world.pause(() => trace(...request)),
+        sleep: (ms) => world.sleep(1000 * ms),
+      },
+      listed,
+    );
+    assert.equal(findLoss(store), null);
+    for (const { ranges } of listed.shards)
+      assert.ok((store.periods.at(-1)?.to.revision ?? 0) >= (ranges.at(-1)?.revision ?? 0));
   }));

@@ -144,12 +144,12 @@ export class Site implements NodeSite {
   }
 
   /** Starts the nodes that are down. */
-  start(): void {
+  start(volumes: readonly Volume[] = this.#volumes): void {
     if (this.isDestroyed) return;
     const { nowUs } = this.#world.queue;
     if (this.#nodes.size === 0) this.startedUs = nowUs;
     this.disturbedUntilUs = Math.max(this.disturbedUntilUs, nowUs);
-    for (const volume of this.#volumes)
+    for (const volume of volumes)
       if (!this.#nodes.has(volume)) this.#nodes.set(volume, new Node(this.#world, this, volume));
   }
 

@@ -138,6 +138,8 @@ export class Tool {
     return promote({
       archive: { store: this.#store, cipher: NO_CIPHER },
       ...{ timeline: this.#timeline, standby: this.#id, isForced: mode === "forced" },
+      acceptsLoss: mode === "forced" && this.#random.chance(0.7),
+      readEnd: (store) => world.pause(() => this.#replay.readEnd(store)),
       nowMs: () => this.#nowMs,
       wait: (awaited) => {
         polls += 1;
@@ -154,7 +156,12 @@ export class Tool {
     const replaced = this.#sites.all
       .flatMap((one) => one.timelines)
       .filter((id) => takeovers.isReplaced(id));
-    const decision = this.#world.system.archive.decide(await this.#list(), {
+    const { chooseTimeline, decide } = this.#world.system.archive;
+    const history = await this.#list();
+    const latest = chooseTimeline(history, timeline, LATEST);
+    const ended = await this.#world.pause(() => this.#replay.readEnd(latest, target));
+    const decision = decide(history.with(history.indexOf(latest), ended), {
+      acceptsLoss: this.#random.chance(0.5),
       ...{ type: "restore", timeline, target, nowMs: this.#nowMs },
       resuming: name === null ? null : { name, namespace: "" },
     });
@@ -224,7 +231,7 @@ export class Tool {
         timeline,
         target,
       );
-      const built = await this.#replay.build(store, target);
+      const built = await this.#replay.build(await this.#replay.readEnd(store, target), target);
       this.#sites.points.checkRestored(store.id, built.contents);
       return built;
     });

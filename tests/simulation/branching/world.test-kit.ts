@@ -23,6 +23,7 @@ export const PROPERTIES = {
   replaced: "a replaced primary stays read-only",
   oneStandby: "a history has one promoted standby",
   newest: "a recovery has every archived write",
+  complete: "a restore has every archived write, or names what it drops",
   noBranch: "a cluster without copies never branches",
   catchesUp: "every store gets archived in the end",
 } as const;
@@ -32,6 +33,7 @@ export const ORDINARY_EVENTS = [
   "leader crash",
   "restart",
   "partition",
+  "shard outage",
   "bucket fault",
   "canceled demotion",
 ] as const;

@@ -112,6 +112,31 @@ export const archiveBugs: readonly Mutant[] = [
     caughtBy: whenBranching({ events: ["rival clone"], shards: 2 }, "exact"),
   },
   {
+    bug: "a restore of shards drops archived writes without naming them",
+    seenIn,
+    edits: [
+      { file: "archive/store-catalog.ts", find: "end.dropped.length === 0", replace: "true" },
+    ],
+    caughtBy: whenBranching({ events: ["shard outage"], shards: 2 }, "complete"),
+  },
+  {
+    bug: "a restore of shards takes one for idle although it has reserved revisions",
+    seenIn,
+    edits: [{ file: "archive/read/store-end.ts", find: "? step.count :", replace: "? 0 :" }],
+    caughtBy: whenBranching({ events: ["shard outage"], shards: 2 }, "exact"),
+  },
+  {
+    bug: "a restore of shards takes one for idle although it lacks its part of a transaction",
+    seenIn,
+    edits: [
+      { file: "archive/read/store-end.ts", find: "step.shards.includes(shard)", replace: "false" },
+    ],
+    caughtBy: byUnit(
+      "node/src/archive/read/store-end.test.ts",
+      "a shard is idle until shard 0 gives it a revision that its archive lacks",
+    ),
+  },
+  {
     bug: "a recovery uses the survivor although the archive is ahead",
     seenIn: oneHistory,
     edits: [

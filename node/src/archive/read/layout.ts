@@ -26,7 +26,7 @@ export interface RestoredShard {
   readonly catalog: Catalog;
   /** The key ranges and shard map that this shard is restored with. Undefined if unsharded. */
   readonly state: ShardState | undefined;
-  /** Where this shard's replay ends. All shards of a sharded store stop at one revision. */
+  /** Where this shard's replay ends. All stop at one revision, unless they're idle before it. */
   readonly target: RestoreTarget;
 }
 
@@ -50,13 +50,16 @@ export async function readLayout(asked: LayoutRequest): Promise<readonly Restore
   if (home === undefined || !isSharded(home))
     return [{ catalog: store.home, state: undefined, target }];
   const { map } = home;
-  const shards = [{ catalog: store.home, state: home }];
+  const shards = [{ catalog: store.home, state: home, target }];
   for (const { clusterId } of map.shards.slice(1)) {
     const directory = shardDirectoryOf(store, clusterId);
     const catalog =
       store.catalogs.get(directory) ?? (await new CatalogReader(archive.store, directory).read());
-    const state = (await stateAt(request, catalog)) ?? firstShardState(shards.length, map);
-    shards.push({ catalog, state });
+    const revision = store.end?.idleSince[directory] ?? Number.POSITIVE_INFINITY;
+    const isIdle = target.type === "revision" && revision < target.revision;
+    const own = { ...request, target: isIdle ? { ...target, revision } : target };
+    const state = (await stateAt(own, catalog)) ?? firstShardState(shards.length, map);
+    shards.push({ catalog, state, target: own.target });
   }
   // Set the shard map's version to 1, so that all restore processes derive the same map. An idle
   // store can change the version without a new revision.
@@ -67,7 +70,7 @@ export async function readLayout(asked: LayoutRequest): Promise<readonly Restore
     const why = "no shard owns some keys at that point, because a shard had lost data";
     throw new ArchiveError("ARCHIVE_GAP", `${why}: restore to another point`);
   }
-  return shards.map(({ catalog }, number) => ({ catalog, state: restored.states[number], target }));
+  return shards.map((shard, number) => ({ ...shard, state: restored.states[number] }));
 }
 
 /**

@@ -6,15 +6,23 @@
 import type { Catalog } from "../catalog.ts";
 import { type Branch, decide, type History, type PromotionPosition } from "../history.ts";
 import { fencesOf } from "../markers.ts";
-import { markerPath, segmentPath } from "../names.ts";
+import { markerPath, type Subject, segmentPath } from "../names.ts";
 import { NO_BYTES, readObject } from "../objects.ts";
 import { type Archive, ArchiveError } from "../ports.ts";
+import { pinTarget, type StoreCatalog } from "../store-catalog.ts";
 import { listSegments } from "./downloads.ts";
 import { Timelines } from "./timelines.ts";
 
+/** The index in the marker of a forced promotion. */
+const FORCED = 1;
+
 export interface PromotionRequest extends Omit<PromotionPosition, "type" | "nowMs"> {
   readonly archive: Archive;
+  /** Whether the promotion may drop archived writes that can't be restored. */
+  readonly acceptsLoss: boolean;
   nowMs(): number;
+  /** Reads the end of a store's logs (store-end.ts). */
+  readEnd(store: StoreCatalog): Promise<StoreCatalog>;
   /** Waits between two listings of the archive. `awaited` describes what is still missing. */
   wait(awaited: string): Promise<void>;
   /** Throws if the standby couldn't restore this point. Called before stopping the primary. */
@@ -32,7 +40,8 @@ export interface Promotion extends Branch {
  * Promotes a standby. A planned promotion waits until the primary's demotion is archived, however
  * long that takes. A standby can repeat its promotion with the same ID.
  *
- * @throws ArchiveError TIMELINE_REPLACED if another standby has taken over, or is doing so
+ * @throws ArchiveError TIMELINE_REPLACED if another standby has taken over, or is doing so;
+ *   and as `pinTarget`
  */
 export async function promote(request: PromotionRequest): Promise<Promotion> {
   const { archive, standby, isForced, nowMs } = request;
@@ -51,7 +60,9 @@ export async function promote(request: PromotionRequest): Promise<Promotion> {
       await request.wait(decision.awaited);
       continue;
     }
-    const { store, target, firstRevision, unfenced, isLossless } = decision;
+    const { firstRevision, unfenced, isLossless } = decision;
+    const store = await request.readEnd(decision.store);
+    const target = pinTarget(store, { type: "latest" }, request.acceptsLoss);
     if (unfenced.some(({ directory }) => fenced.has(directory)))
       fenceError ||= "ARCHIVE_DAMAGED: the marker is missing from the bucket's listing";
     if (fenceError !== "" && !isForced) throw cannotFence(fenceError);
@@ -63,15 +74,26 @@ export async function promote(request: PromotionRequest): Promise<Promotion> {
       };
       return { store, target, firstRevision, ...outcome };
     }
-    await request.check(decision);
+    await request.check({ store, target, firstRevision });
     for (const catalog of unfenced) {
       fenced.add(catalog.directory);
-      await fence(archive, catalog, { id: standby, timeMs: Math.floor(nowMs()) }).catch((error) => {
+      const by = { id: standby, index: isForced ? FORCED : 0, timeMs: Math.floor(nowMs()) };
+      await fence(archive, catalog, by).catch((error) => {
         if (!(error instanceof ArchiveError)) throw error;
         fenceError = `${error.code}: ${error.message}`.slice(0, 500);
       });
     }
   }
+}
+
+/** Returns the promotion for which a standby has fenced its primary, or null if it hasn't. */
+export function begunPromotion(
+  history: History,
+  standby: string,
+): Pick<PromotionRequest, "standby" | "isForced"> | null {
+  const fences = history.flatMap(({ shards }) => shards.flatMap((one) => fencesOf(one.markers)));
+  const own = fences.filter(({ id }) => id === standby);
+  return own.length === 0 ? null : { standby, isForced: own.some((one) => one.index === FORCED) };
 }
 
 function cannotFence(why: string): ArchiveError {
@@ -95,10 +117,10 @@ export async function openLastSegment(archive: Archive, catalog: Catalog): Promi
 async function fence(
   archive: Archive,
   catalog: Catalog,
-  by: { readonly id: string; readonly timeMs: number },
+  by: Subject & { readonly timeMs: number },
 ): Promise<void> {
   await openLastSegment(archive, catalog);
-  const path = markerPath(catalog.directory, { type: "promoted", index: 0, ...by });
+  const path = markerPath(catalog.directory, { type: "promoted", ...by });
   await archive.store.put(path, archive.cipher.seal(path, NO_BYTES));
 }
 

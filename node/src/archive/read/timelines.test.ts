@@ -39,7 +39,8 @@ test("a cluster whose backup history has two start records in the archive is sti
 test("the latest restorable point is one that all shards have, and never one before a gap", async () => {
   const home = begin("a", 1).sample(1, ["s"]);
   const shard = new SampleArchive("s", home.store).fulls(1).log(2, 4);
-  const latest = async () => pinTarget(await select(home), LATEST);
+  const end = { idleSince: {}, lacking: [], dropped: [] };
+  const latest = async () => pinTarget({ ...(await select(home)), end }, LATEST);
   assert.deepEqual(await latest(), { type: "revision", revision: 4 });
   shard.log(12, 15);
   await assert.rejects(latest(), { code: "ARCHIVE_GAP" });
@@ -76,4 +77,9 @@ test("a sharded store's restorable times end where shard 0 passes the revision o
   assert.deepEqual(await end(), { revision: 20, timeMs: 200 });
   shard.log(3, 3, { revision: 99, timeMs: 5000 });
   assert.deepEqual(await end(), { revision: 99, timeMs: 990 });
+});
+
+test("a restore names a shard that has never archived anything", async () => {
+  const store = await select(begin("a", 1).sample(5, ["s"]));
+  assert.throws(() => pinTarget(store, LATEST), /shard 0 reaches revision 10, shard 1 is empty/);
 });

@@ -14,7 +14,7 @@ import { lastTestOf } from "../markers.ts";
 import { directoryOf, type Marker, type NamedTimeline, TIMELINES, timelineName } from "../names.ts";
 import { advertised, endByHome, membershipsOf, periodsOf, restrict } from "../periods.ts";
 import type { ObjectStore } from "../ports.ts";
-import { endMsOf, isDemoted, type StoreCatalog } from "../store-catalog.ts";
+import { endMsOf, isDemoted, type StoreCatalog, verifiedPeriodsOf } from "../store-catalog.ts";
 
 /** Lists an archive's timelines, oldest first. */
 export async function listTimelines(store: ObjectStore): Promise<readonly NamedTimeline[]> {
@@ -44,7 +44,7 @@ export class Timelines {
     for (const [directory, membership] of membershipsOf(home.samples)) {
       const catalog = await this.#catalog(directory);
       catalogs.set(directory, catalog);
-      periods = restrict(periods, periodsOf(catalog), membership);
+      periods = restrict(periods, verifiedPeriodsOf(catalog, home), membership);
     }
     if (catalogs.size > 1) periods = await this.#endByHome(periods, home);
     // Skip shard lists that are ahead of the archived log when finding the last restorable one.

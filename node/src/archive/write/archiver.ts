@@ -2,19 +2,14 @@
  * Continuous backups on one node. While the node leads, it archives its shard. Slow backups delay
  * only the trimming of the Raft log, and a node's first writes after a start (write-hold.ts).
  */
-import type {
-  BackupStatus,
-  RestorablePeriod,
-  RestorePoint,
-  ShardBackupStatus,
-} from "@kvcluster/protocol";
-import type { ArchiveState, ClusterSettings } from "../../kv/index.ts";
+import type { RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
+import { type ArchiveState, type ClusterSettings, isSharded } from "../../kv/index.ts";
 import { Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
 import { createId, directoryOf } from "../names.ts";
-import { advertised, endByHome, isOngoing, restrict } from "../periods.ts";
-import { Leadership, type LeadershipStatus, POLL_MS, REPORTED_MAX } from "./leadership.ts";
+import { Leadership, POLL_MS } from "./leadership.ts";
 import { keysNeeded } from "./needed-keys.ts";
-import type { ArchiverSetup, HomeTimeline, ShardClaim } from "./setup.ts";
+import { NOT_ARCHIVING, type StorePoint } from "./reports.ts";
+import type { ArchiverSetup, ShardReport } from "./setup.ts";
 import { Task } from "./task.ts";
 import { beginTimeline, propose } from "./tenure.ts";
 import { WriteHold } from "./write-hold.ts";
@@ -38,67 +33,11 @@ export const BACKUP_ACTIONS = [
 ] as const;
 export type BackupAction = (typeof BACKUP_ACTIONS)[number];
 
-/** A shard leader's response to a backup action. */
-export interface ShardReport extends ShardClaim {
-  /** The shard's directory in the archive. */
-  readonly directory: string;
-  /** The store's timeline. Only shard 0 reports it, once it has begun one. */
-  readonly home: HomeTimeline | null;
-  readonly otherTimelines: BackupStatus["otherTimelines"];
-  /** For each other shard's archive directory, the period in which it was part of the store. */
-  readonly memberships: Readonly<Record<string, RestorablePeriod>>;
-  /** Points of shard 0's archived log, which date the other shards' revisions. */
-  readonly points: readonly RestorePoint[];
-}
-
-/** Combines all shards' backup reports. @param others the reports of shards 1, 2 and so on */
-export function combineReports(home: ShardReport, others: readonly ShardReport[]): BackupStatus {
-  // Find shards that the backups still list as part of the store, but that sent no status report.
-  const unknown = Object.entries(home.memberships).filter(
-    ([shard, one]) => isOngoing(one) && !others.some(({ directory }) => directory === shard),
-  );
-  const periods = others.reduce(
-    (common, { status, directory }) =>
-      restrict(common, status.periods, home.memberships[directory]),
-    unknown.reduce((left, [, one]) => restrict(left, [], one), home.status.periods),
-  );
-  const isSharded = Object.keys(home.memberships).length > 0;
-  const dated = isSharded ? periods.map((one) => endByHome(one, home.points)) : periods;
-  const { timeline } = home.home ?? {};
-  const shards = [home, ...others].map(({ status }) => status);
-  return {
-    timeline: timeline?.id ?? home.status.clusterId,
-    parent: timeline?.parent ? { timeline: timeline.parent, ...branchPointOf(timeline) } : null,
-    otherTimelines: home.otherTimelines,
-    periods: advertised(dated).slice(-REPORTED_MAX),
-    shards,
-  };
-}
-
-function branchPointOf({ origin, parentRevision, beganAtMs }: ArchiveState["timeline"]) {
-  return { origin, revision: parentRevision, timeMs: beganAtMs };
-}
-
 function demotionOf({ demotedAt, archive }: ClusterSettings): ShardBackupStatus["demotion"] {
   if (demotedAt === undefined) return "none";
   if (archive?.isReplaced) return "replaced";
   return archive?.cancellation ? "canceling" : "demoted";
 }
-
-const NOT_ARCHIVING: LeadershipStatus = {
-  isListed: false,
-  isFlushing: false,
-  archivedRevision: 0,
-  lagMs: 0,
-  logShare: 0,
-  isRestorable: false,
-  periods: [],
-  fullBackups: [],
-  nextFullMs: null,
-  runningFull: null,
-  lastTest: null,
-  problems: [],
-};
 
 export class Archiver {
   /** How often this process has found that entries were lost before they were archived. */
@@ -196,7 +135,23 @@ export class Archiver {
       })),
       memberships: Object.fromEntries(memberships),
       points: inventory && memberships.size > 0 ? inventory.pointsIn(status.periods) : [],
+      limits: tenure?.unverified.limits,
+      storePeriods: this.#leadership?.store.periods,
     };
+  }
+
+  /** Returns the whole store's restorable point. Null unless this node leads shard 0 and knows it. */
+  storePoint(): StorePoint | null {
+    const { replica, runtime } = this.#setup;
+    const { revision, settings } = replica.status().state;
+    const status = this.status();
+    const own = status?.isListed ? status.periods : undefined;
+    const periods = isSharded(settings.sharding) ? this.#leadership?.store.periods : own;
+    if (periods === undefined || settings.archive === undefined || this.#setup.shard > 0)
+      return null;
+    const point = periods.at(-1)?.to;
+    const ageMs = runtime.wallMs() - (point?.timeMs ?? settings.archive.timeline.beganAtMs);
+    return { point, lagMs: (point?.revision ?? -1) >= revision ? 0 : Math.max(0, ageMs) };
   }
 
   /**
@@ -265,6 +220,7 @@ export class Archiver {
       this.#onGap(),
     );
     this.#leadership.tick(archive, isHolding);
+    this.#leadership.store.tick(() => this.report());
   }
 
   /** Commits a backup checkpoint entry, which tells members to stop delaying client writes. */

@@ -14,6 +14,7 @@ import {
   thinned,
 } from "../periods.ts";
 import type { ObjectStore } from "../ports.ts";
+import { verifiedPeriodsOf } from "../store-catalog.ts";
 
 const NOTHING: Coverage = { ranges: [], fulls: [] };
 const UPLOADED_POINTS_MAX = 4096;
@@ -81,7 +82,10 @@ export class Inventory {
     const former = new Map<string, readonly RestorablePeriod[]>();
     for (const shard of membershipsOf(this.#isHome ? catalog.samples : []).keys()) {
       if (!catalog.samples.at(-1)?.shards.includes(shard))
-        former.set(shard, periodsOf(await new CatalogReader(this.#store, shard).read()));
+        former.set(
+          shard,
+          verifiedPeriodsOf(await new CatalogReader(this.#store, shard).read(), catalog),
+        );
     }
     // Assume that other clusters share the bucket until a full backup of this one is listed.
     this.hasOtherTimelines = timelines.length > 1 || catalog.fulls.length === 0;

@@ -3,7 +3,7 @@
  * and retention. Each is a task of its own, so a slow or failing one holds up no other.
  */
 import type { BackupProblem, ShardBackupStatus } from "@kvcluster/protocol";
-import type { ArchiveState } from "../../kv/index.ts";
+import { type ArchiveState, isSharded } from "../../kv/index.ts";
 import { sleep, tolerate } from "../../replica/index.ts";
 import type { Catalog } from "../catalog.ts";
 import { lastTestOf } from "../markers.ts";
@@ -24,13 +24,13 @@ import { LogArchiver } from "./log-archiver.ts";
 import { LostBackups } from "./lost-backups.ts";
 import { keysAfter, keysInUse } from "./needed-keys.ts";
 import { Neighbors } from "./neighbors.ts";
+import { REPORTED_MAX } from "./reports.ts";
 import { type EnabledOptions, PROPOSAL_MS } from "./setup.ts";
+import { StorePeriods } from "./store-periods.ts";
 import { Task } from "./task.ts";
 import { propose, Tenure } from "./tenure.ts";
 import { Uploader } from "./uploader.ts";
 
-/** Maximum number of restorable periods, and of full backups, that a status lists. */
-export const REPORTED_MAX = 10;
 /** The leader records backup progress whenever the log grows by this many backup files' worth. */
 const OBJECTS_PER_CHECKPOINT = 2;
 /** Number of failed deletes that end a retention pass. */
@@ -43,7 +43,7 @@ const CLOCK_ERROR_MS_MAX = 600_000;
 const BLOCKED_MS_MAX = 600_000;
 
 /** The fields of a status that only an archiving leader knows. */
-export type LeadershipStatus = Omit<
+type LeadershipStatus = Omit<
   ShardBackupStatus,
   | "shard"
   | "clusterId"
@@ -61,6 +61,7 @@ export class Leadership {
   readonly inventory: Inventory;
   readonly tenure: Tenure;
   readonly neighbors: Neighbors;
+  readonly store: StorePeriods;
   readonly #setup: EnabledOptions & { readonly uploader: Uploader };
   readonly #log: LogArchiver;
   readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint" | "resume", Task>>;
@@ -91,6 +92,7 @@ export class Leadership {
     this.timeline = start.timeline.id;
     this.tenure = new Tenure(this.#setup, start);
     this.neighbors = new Neighbors(setup);
+    this.store = new StorePeriods(setup, this.tenure);
     this.#lost = new LostBackups(setup);
     this.#log = new LogArchiver(this.#setup, start, {
       writer: this.tenure.writer,
@@ -164,7 +166,7 @@ export class Leadership {
       this.#logBytes.growth >= options.objectBytes;
     const hasBacklog = replica.status().state.appliedIndex > this.#log.index;
     if (hasBacklog || !isAcquired || log.problem !== null)
-      log.runAfter(isUploadDue ? 0 : options.intervalMs, () => this.#uploadLog());
+      log.runAfter(isUploadDue ? 0 : options.intervalMs, () => this.#uploadLog(isHolding));
     if (archive.cancellation !== "" && !isCanceling)
       this.#tasks.resume.runAfter(0, () => this.#resume(archive.cancellation));
     if (this.#isFlushUploaded() && !list.isRunning) this.#scanDueAtMs = 0;
@@ -265,10 +267,10 @@ export class Leadership {
     uploader.recheck();
   }
 
-  async #uploadLog(): Promise<void> {
+  async #uploadLog(isHolding: boolean): Promise<void> {
     this.#logBytes.growth = 0;
     try {
-      if (!this.tenure.isAcquired) await this.tenure.acquire();
+      if (!this.tenure.isAcquired) await this.tenure.acquire(isHolding);
       await this.#log.flush();
     } catch (error) {
       // Ignore the failed upload if the cluster has switched to a new backup history meanwhile.
@@ -401,12 +403,21 @@ export class Leadership {
     await this.tenure.check(catalog);
     const isOutOfSpace = this.#isOutOfSpace();
     if (this.#lost.isLosing) return;
-    const facts = { ...catalog, partIds, isHome: this.#setup.shard === 0 };
+    const storeRevision = await this.#storeRevision();
+    const facts = { ...catalog, partIds, storeRevision, isHome: this.#setup.shard === 0 };
     await this.#beginRetention({ ...facts, isFull: isOutOfSpace }).catch((error: unknown) => {
       if (!(error instanceof ArchiveError && isFull(error))) throw error;
       return this.#beginRetention({ ...facts, isFull: true });
     });
     await this.#log.repairSample(catalog);
+  }
+
+  /** Returns the last revision that all shards have archived: 0 if unknown, none if unsharded. */
+  async #storeRevision(): Promise<number | undefined> {
+    const { askHome, replica } = this.#setup;
+    if (askHome === undefined || !isSharded(replica.status().state.settings.sharding)) return;
+    const home = await askHome("timeline").catch(tolerate);
+    return (home?.storePeriods ?? this.store.periods)?.at(-1)?.to.revision ?? 0;
   }
 
   async #beginRetention(catalog: RetentionFacts): Promise<void> {

@@ -12,12 +12,11 @@ import type { StateSummary } from "../../replica/index.ts";
 import { type Catalog, CatalogReader } from "../catalog.ts";
 import {
   createId,
-  directoryOf,
-  inheritedIdOf,
   type LogRange,
   type StateSample,
   samplePath,
   segmentPath,
+  shardDirectoriesOf,
   UNKNOWN_REVISION,
 } from "../names.ts";
 import { finishSegment, timeOf, writeEntry } from "../objects.ts";
@@ -148,17 +147,12 @@ export class LogArchiver {
     const { sharding } = settings;
     if (sharding === undefined || fingerprintOf(sharding) === this.#fingerprint) return;
     const { uploader, runtime } = this.#setup;
-    const shards = sharding.map.shards.slice(1).map(({ clusterId }) => {
-      const { timeline, inheritedShards = [] } = settings.archive ?? {};
-      const isInherited = timeline !== undefined && inheritedShards.includes(clusterId);
-      return directoryOf(isInherited ? inheritedIdOf(timeline.id, clusterId) : clusterId);
-    });
     const sample = {
       index,
       revision,
       timeMs: Math.floor(runtime.wallMs()),
       since: { index: this.index, ...this.point },
-      shards,
+      shards: shardDirectoriesOf(settings),
     };
     const plain = encode(shardStateFormat, sharding);
     await uploader.put(samplePath(uploader.directory, sample), plain);

@@ -1,7 +1,14 @@
 /** The dependencies and settings of the archiver. */
-import type { ShardBackupStatus, StoreName } from "@kvcluster/protocol";
+import type {
+  BackupStatus,
+  RestorablePeriod,
+  RestorePoint,
+  ShardBackupStatus,
+  StoreName,
+} from "@kvcluster/protocol";
 import type { Timeline } from "../../kv/index.ts";
 import type { ReplicaService, Runtime, SealingKeys, Storage } from "../../replica/index.ts";
+import type { Limits } from "../markers.ts";
 import type { Archive, RecoverableKey } from "../ports.ts";
 import type { RetentionPolicy } from "../retention.ts";
 
@@ -38,11 +45,24 @@ export interface HomeTimeline {
   readonly isConfirmed: boolean;
 }
 
-/** A shard's backup status, and whether its leader has secured the right to upload backups. */
-export interface ShardClaim {
+/** A shard leader's response to a backup action. */
+export interface ShardReport {
   readonly status: ShardBackupStatus;
   /** Whether the shard's leader is confirmed as the only uploader to its backup directory. */
   readonly isConfirmed: boolean;
+  /** The shard's directory in the archive. */
+  readonly directory: string;
+  /** The store's timeline. Only shard 0 reports it, once it has begun one. */
+  readonly home: HomeTimeline | null;
+  readonly otherTimelines: BackupStatus["otherTimelines"];
+  /** For each other shard's archive directory, the period in which it was part of the store. */
+  readonly memberships: Readonly<Record<string, RestorablePeriod>>;
+  /** Points of shard 0's archived log, which date the other shards' revisions. */
+  readonly points: readonly RestorePoint[];
+  /** The limits that this shard's markers set. Release 0.1.0 has none. */
+  readonly limits?: Limits | undefined;
+  /** On shard 0: the whole store's periods, once `StorePeriods` has found them. */
+  readonly storePeriods?: readonly RestorablePeriod[] | undefined;
 }
 
 export interface ArchiverSetup {
@@ -53,9 +73,11 @@ export interface ArchiverSetup {
    * Sends a backup request to shard 0's leader. Absent, or resolves to null, if this node is in
    * shard 0 or in an unsharded store. @throws ReplicaError
    */
-  askHome?(action: "timeline" | "branch"): Promise<{ readonly home: HomeTimeline | null } | null>;
-  /** On shard 0, sends an action to the leaders of all other shards. @throws ReplicaError */
-  askOthers?(action: "timeline"): Promise<readonly ShardClaim[]>;
+  askHome?(
+    action: "timeline" | "branch",
+  ): Promise<Pick<ShardReport, "home" | "storePeriods"> | null>;
+  /** On shard 0, returns the reports of the other shards whose leaders respond. */
+  askOthers?(action: "timeline"): Promise<readonly ShardReport[]>;
   readonly options: ArchiverOptions;
   /** Where backups are uploaded, or null if backups are off. */
   readonly destination: Destination | null;

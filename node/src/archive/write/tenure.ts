@@ -6,7 +6,7 @@
  * the other and starts its own history. This needs no conditional write. history.ts has the rules.
  */
 import type { ArchiveState, ArchiveStep, Timeline } from "../../kv/index.ts";
-import { codeOf, Deadline, sleep } from "../../replica/index.ts";
+import { codeOf, Deadline, sleep, tolerate } from "../../replica/index.ts";
 import { type Catalog, findLastSegment, lastIndexOf, listMarkers } from "../catalog.ts";
 import { branchOf, decide, predecessorsOf, revisionAbove, type Tail } from "../history.ts";
 import { fencesOf } from "../markers.ts";
@@ -18,21 +18,26 @@ import {
   type Marker,
   markerPath,
   type NamedTimeline,
+  shardDirectoriesOf,
 } from "../names.ts";
 import { NO_BYTES, readObject } from "../objects.ts";
 import { ArchiveError } from "../ports.ts";
 import { listTimelines } from "../read/timelines.ts";
+import { confirmedIn } from "./reports.ts";
 import {
   type ArchiverSetup,
   type EnabledOptions,
   type HomeTimeline,
   PROPOSAL_MS,
 } from "./setup.ts";
+import { UnverifiedShards } from "./unverified-shards.ts";
 import type { Uploader } from "./uploader.ts";
 
 /** Maximum number of standby takeover markers, and of backup histories, that one check reads. */
 const FENCES_MAX = 16;
 const SHARDS_POLL_MS = 100;
+/** How long shard 0 waits for the other shards' claims, which saves two markers for each. */
+const SHARDS_WAIT_MS = 1500;
 
 export function propose({ replica }: ArchiverSetup, step: ArchiveStep): Promise<unknown> {
   return replica.propose({ type: "archive", step }, PROPOSAL_MS);
@@ -73,12 +78,9 @@ function superseded(why: string): ArchiveError {
   return new ArchiveError("NO_LEADER", why);
 }
 
-function unverified(shard: number): ArchiveError {
-  return new ArchiveError("SHARD_UNAVAILABLE", `waiting for shard ${shard} to verify the archive`);
-}
-
 export class Tenure {
   readonly writer: string;
+  readonly unverified: UnverifiedShards;
   /** Whether the archive is known to be this cluster's own. Until then, nothing may be deleted. */
   isVerified = false;
   /** Whether this leader has claimed its archive directory, and found no other writer there. */
@@ -97,21 +99,28 @@ export class Tenure {
   readonly #authentic = new Set<string>();
   #haveShardsFollowed = false;
   #hasFollowedDemotion = false;
+  #isHomeConfirmed = true;
+  #isHolding = true;
 
   constructor(setup: EnabledOptions & { readonly uploader: Uploader }, { timeline }: ArchiveState) {
     this.#setup = setup;
     this.#term = setup.replica.status().raft.term;
     this.#timeline = timeline.id;
     this.writer = createId(this.#term, () => setup.runtime.random());
+    this.unverified = new UnverifiedShards(setup, () => this.markers);
   }
 
-  /** Whether uploads may begin: each shard's leader is confirmed as its backups' only writer. */
+  /** Whether uploads may begin: this leader is confirmed, and the others are too or are marked. */
   get isAcquired(): boolean {
     return this.isConfirmed && this.#haveShardsFollowed;
   }
 
-  /** Checks the archive's newest objects, and registers this leader as its writer. Retryable. */
-  async acquire(): Promise<void> {
+  /**
+   * Checks the archive's newest objects, and registers this leader as its writer. Retryable.
+   * @param isHolding whether this node still holds its first writes, which a claim would release
+   */
+  async acquire(isHolding: boolean): Promise<void> {
+    this.#isHolding = isHolding;
     if (!this.isConfirmed) await this.#claim();
     await this.#awaitShards();
   }
@@ -137,23 +146,26 @@ export class Tenure {
     this.isConfirmed = true;
   }
 
-  /**
-   * Makes shard 0 wait to upload until all other shards have claimed their archive directories.
-   * Until then a clone of the store may own those, and a restore would mix the two stores' data.
-   */
+  /** Marks the directories that a restore can't yet combine with what this leader uploads. */
   async #awaitShards(): Promise<void> {
-    const { askOthers, runtime } = this.#setup;
-    const deadline = new Deadline(runtime, PROPOSAL_MS);
-    while (!this.#haveShardsFollowed) {
-      const reports = (await askOthers?.("timeline")) ?? [];
-      const waiting = reports.find((one) => one.status.isEnabled && !one.isConfirmed)?.status;
-      if (waiting === undefined) this.#haveShardsFollowed = true;
-      else if (!deadline.hasPassed) await sleep(runtime, SHARDS_POLL_MS);
-      else throw unverified(waiting.shard);
-    }
+    if (!this.#haveShardsFollowed) await this.unverified.add(await this.#findUnverified());
+    this.#haveShardsFollowed = true;
     // Fail if the store switched to a new backup history while this leader waited for the shards.
     if (!this.isConfirmed || this.#archive.writers.at(-1)?.id !== this.writer)
       throw superseded("the timeline has changed");
+  }
+
+  async #findUnverified(): Promise<readonly string[]> {
+    const { askOthers, runtime, replica, shard, uploader } = this.#setup;
+    if (shard > 0) return this.#isHomeConfirmed ? [] : [uploader.directory];
+    if (askOthers === undefined) return [];
+    const deadline = new Deadline(runtime, SHARDS_WAIT_MS);
+    for (; ; await sleep(runtime, SHARDS_POLL_MS)) {
+      const confirmed = confirmedIn(await askOthers("timeline"));
+      const all = shardDirectoriesOf(replica.status().state.settings);
+      const missing = all.filter((one) => !confirmed.includes(one));
+      if (missing.length === 0 || deadline.hasPassed) return missing;
+    }
   }
 
   /**
@@ -180,7 +192,7 @@ export class Tenure {
     }
     this.rejection = decision.type === "reject" ? decision.error : null;
     if (decision.type !== "continue") [this.isVerified, this.isConfirmed] = [false, false];
-    const home = await this.#followHome();
+    const home = await this.#followHome(tail);
     if (decision.type === "continue") return home ? 0 : decision.revisionMin;
     // A quick check found a conflict, so repeat it with the last archived log file, which shows
     // whether the store that uploaded it was made read-only.
@@ -289,13 +301,18 @@ export class Tenure {
   }
 
   /**
-   * On shards other than 0, adopts shard 0's backup history and read-only state. The shard uploads
-   * only after shard 0 is confirmed as that history's writer, so that stores aren't mixed.
+   * On shards other than 0, adopts shard 0's backup history and read-only state. The shard waits
+   * until shard 0 is confirmed as that history's writer, unless it has revisions to upload. So an
+   * idle copy of the store never takes a directory from the original.
    */
-  async #followHome(): Promise<HomeTimeline | null> {
-    const { askHome, clusterId } = this.#setup;
+  async #followHome({ lastSegment }: Tail): Promise<HomeTimeline | null> {
+    const { askHome, clusterId, replica, uploader } = this.#setup;
+    const { revision } = replica.status().state;
+    const isUrgent = !this.#isHolding && revision > (lastSegment ?? this.#archive).revision;
+    // A restored shard learns its directory from shard 0.
+    const mayContinue = this.isConfirmed || (isUrgent && this.#archive.writers.length > 0);
     const response = await askHome?.("timeline").catch((error: unknown) => {
-      if (this.isConfirmed && codeOf(error) !== "") return null;
+      if (mayContinue && codeOf(error) !== "") return { home: null };
       throw error;
     });
     if (!response) return null;
@@ -307,14 +324,17 @@ export class Tenure {
       await propose(this.#setup, { type: "demote" });
       this.#hasFollowedDemotion = true;
     }
-    if (!home?.isConfirmed) {
-      if (this.isConfirmed) return home;
-      throw unverified(0);
-    }
+    this.#isHomeConfirmed = home?.isConfirmed === true;
+    if (home === null ? mayContinue : this.isConfirmed && !home.isConfirmed) return home;
+    if (home === null || !(home.isConfirmed || (isUrgent && !home.isRejected)))
+      throw new ArchiveError("SHARD_UNAVAILABLE", "waiting for shard 0 to verify the archive");
     const { id: timeline, origin, firstRevision } = home.timeline;
     const isInherited = home.inheritedShards.includes(clusterId);
     const id = isInherited ? inheritedIdOf(timeline, clusterId) : this.#timeline;
-    if (id === this.#timeline) return home;
+    if (id === this.#timeline) {
+      if (this.isAcquired) await this.unverified.remove([uploader.directory]).catch(tolerate);
+      return home;
+    }
     await begin(this.#setup, this.#term, { id, origin, firstRevision });
     throw superseded("the timeline has changed");
   }

@@ -13,17 +13,19 @@ import {
   chainsOf,
   compareTo,
   DamageError,
+  type EndRequest,
   type FullBackup,
   fullPath,
   includes,
   type LogPiece,
   notRestorable,
+  type RevisionListener,
   readFull,
   readLog,
   readObject,
   timeOf,
 } from "../../archive/index.ts";
-import { readsValue } from "../../kv/index.ts";
+import { type Command, readsValue } from "../../kv/index.ts";
 import {
   type Engine,
   NO_ORIGIN,
@@ -50,6 +52,8 @@ export interface ArchivedStateOptions {
   /** Creates an empty database to restore into. Any earlier one is closed and may be deleted. */
   createEngine(): Promise<Engine>;
   onProgress?(progress: BackupProgress): void;
+  /** Called with each revision that the replay reaches, and with the first one after its target. */
+  readonly onRevision?: RevisionListener;
   /** Called for a damaged full backup before an older one is tried. If omitted, damage throws. */
   onDamage?(error: DamageError): void;
   /**
@@ -340,13 +344,16 @@ export class ArchivedState {
   }
 
   #open(engine: Engine): StateMachine {
+    let current: Command | undefined;
     return StateMachine.open(engine, {
       ...STATE_MACHINE_DEFAULTS,
       onCommand: (command) => {
+        current = command;
         if (engine instanceof ResealingEngine && readsValue(command))
           throw new ResealingFailed("a command reads a stored value");
       },
       onRevision: (revision, { index, timestampMs }) => {
+        if (current !== undefined) this.#options.onRevision?.(revision, current);
         if (revision > this.#revisionMax) throw new TargetPassed(index);
         this.#timesMs?.set(revision, timestampMs);
       },
@@ -393,4 +400,12 @@ export class ArchivedState {
       );
     }
   }
+}
+
+/** Returns a function that replays a log only to report its revisions. */
+export function tracer(options: ArchivedStateOptions): EndRequest["trace"] {
+  return (catalog, target, onRevision) => {
+    const state = new ArchivedState({ ...options, onRevision });
+    return state.advance(catalog, target).finally(() => state.close());
+  };
 }

@@ -4,9 +4,12 @@ import type { RestorePlan, StoreName } from "@kvcluster/protocol";
 import {
   ArchiveError,
   type Branch,
+  begunPromotion,
+  chooseTimeline,
   compareTo,
   decide,
   fullPath,
+  type History,
   listTimelines,
   notRestorable,
   openLastSegment,
@@ -15,7 +18,7 @@ import {
   Timelines,
 } from "../../archive/index.ts";
 import { fromBound } from "../../kv/index.ts";
-import { type Reader, scratchLayout } from "./reader.ts";
+import { type Reader, scratchLayout, withEnd } from "./reader.ts";
 
 /** How often a standby lists the archive. */
 export const POLL_MS = 2000;
@@ -41,13 +44,36 @@ export async function planRestore(
   reader: Reader,
   resuming: StoreName | null = null,
 ): Promise<RestorePlan> {
-  const { timeline, target } = reader;
   const history = await new Timelines(reader.store).readAll();
+  const latest = chooseTimeline(history, reader.timeline, { type: "latest" });
+  const ended = history.with(history.indexOf(latest), await withEnd(reader, latest));
+  return await planIn(ended, reader, resuming);
+}
+
+/**
+ * Plans what a standby follows. If it has already fenced its primary, this finishes that promotion
+ * instead, because there would otherwise be no primary. @throws ArchiveError
+ */
+export async function planStandby(reader: Reader, standby: string): Promise<RestorePlan> {
+  const history = await new Timelines(reader.store).readAll();
+  const begun = begunPromotion(history, standby);
+  if (begun !== null) return await planPromotion(reader, begun);
+  // Following drops nothing. The promotion checks the archive's end.
+  return await planIn(history, { ...reader, acceptsLoss: true }, null);
+}
+
+async function planIn(
+  history: History,
+  reader: Reader,
+  resuming: StoreName | null,
+): Promise<RestorePlan> {
+  const { timeline, target, acceptsLoss } = reader;
   const decision = decide(history, {
     type: "restore",
     timeline,
     target,
     resuming,
+    acceptsLoss,
     nowMs: Date.now(),
   });
   if (decision.type === "reject") throw decision.error;
@@ -81,6 +107,7 @@ async function planBranch(reader: Reader, branch: Branch): Promise<RestorePlan> 
     plannedAtMs: Date.now(),
     firstRevision,
     latest,
+    ...(store.end && { idleSince: store.end.idleSince }),
   };
 }
 
@@ -98,7 +125,9 @@ export async function planPromotion(
     ...request,
     archive: reader,
     timeline: reader.timeline,
+    acceptsLoss: reader.acceptsLoss,
     nowMs: Date.now,
+    readEnd: (store) => withEnd(reader, store),
     check: (candidate) => planBranch(reader, candidate),
     wait: (awaited) => {
       reader.onProgress({ stage: `waiting for ${awaited}`, unit: "entries", done: 0, total: 0 });

@@ -9,7 +9,6 @@ import {
   chainsOf,
   DamageError,
   idsMarked,
-  pinTarget,
   type RestoredShard,
   type StoreCatalog,
   Timelines,
@@ -21,7 +20,7 @@ import { recreateEngine } from "../../storage/index.ts";
 import { ArchivedState } from "./archived-state.ts";
 import { isRestored } from "./backup-reader.ts";
 import { markDamage, record, unmarkRepaired } from "./markers.ts";
-import { buildShard, layoutOf, type Reader } from "./reader.ts";
+import { buildShard, layoutOf, type Reader, selectPoint, selectTimeline } from "./reader.ts";
 
 interface TestedShard {
   readonly directory: string;
@@ -43,12 +42,12 @@ export async function testRestore(reader: Reader): Promise<object> {
       error,
     }) as const;
   const timelines = new Timelines(reader.store);
-  const listed = await timelines.select(reader.timeline, reader.target);
+  const listed = await selectTimeline(reader, timelines);
   for (const catalog of listed.catalogs.values()) await unmarkRepaired(reader, catalog);
   const store = await timelines.read(listed);
   // Record a restore test's result in the archive only if it tested the latest backup.
-  const isRecorded = reader.target.type === "latest";
-  const shards = await testShards(reader, store).catch(async (error: unknown) => {
+  const isRecorded = reader.target.type === "latest" && !reader.acceptsLoss;
+  const { shards, end } = await testShards(reader, store).catch(async (error: unknown) => {
     const failed = {
       ...outcome(codeOf(error).replace(/\W/g, "_").slice(0, 64) || "INTERNAL"),
       id: "",
@@ -66,7 +65,7 @@ export async function testRestore(reader: Reader): Promise<object> {
   return {
     timeline: store.id,
     revision: Math.max(...shards.map(({ revision }) => revision)),
-    end: store.periods.at(-1)?.to,
+    end,
     shards: shards.length,
     keys: shards.reduce((sum, { keys }) => sum + keys, 0),
     durationMs: passed.durationMs,
@@ -87,18 +86,18 @@ function checkNewestFull({ manifests, fulls, markers, directory }: Catalog): voi
     throw new DamageError(`${directory}/parts/${newest.id}`, "incomplete or damaged", newest);
 }
 
-async function testShards(reader: Reader, store: StoreCatalog): Promise<readonly TestedShard[]> {
+async function testShards(reader: Reader, store: StoreCatalog) {
   if (reader.target.type === "latest") store.shards.forEach(checkNewestFull);
-  const target = pinTarget(store, reader.target);
+  const selection = await selectPoint(reader, store);
   const createEngine = () => recreateEngine(`${reader.scratch()}/0`);
   const state = new ArchivedState({ archive: reader, createEngine, onProgress: reader.onProgress });
   try {
     const tested: TestedShard[] = [];
-    for (const shard of await layoutOf(reader, { store, target }, state)) {
+    for (const shard of await layoutOf(reader, selection, state)) {
       await buildShard(state, shard);
       tested.push(await decryptAll(reader, shard, state));
     }
-    return tested;
+    return { shards: tested, end: selection.store.periods.at(-1)?.to };
   } finally {
     await state.close();
   }

@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
-import { ArchiveError, directoryOf, inheritedIdOf } from "../../archive/index.ts";
+import { ArchiveError, directoryOf, inheritedIdOf, Timelines } from "../../archive/index.ts";
 import type { Config } from "../../config/index.ts";
 import { type KeyRing, KeyUse, keyOf, reusing, ValueCipher } from "../../crypto/index.ts";
 import { isSameKey, type ShardMember } from "../../kv/index.ts";
@@ -24,7 +24,14 @@ import {
 import type { ArchivedState } from "./archived-state.ts";
 import { removeBookmark } from "./bookmark.ts";
 import { planRestore } from "./plan.ts";
-import { buildShard, createState, layoutOf, type Reader, select } from "./reader.ts";
+import {
+  buildShard,
+  createState,
+  layoutOf,
+  type Reader,
+  type Selection,
+  select,
+} from "./reader.ts";
 import { type BuiltState, restoreMember } from "./restore-member.ts";
 import { chooseShard } from "./restore-shard.ts";
 import { follow, type Standby } from "./standby.ts";
@@ -132,6 +139,14 @@ async function obtainPlan(
   );
 }
 
+/** Selects a plan's point. The plan's proof of idle shards spares each shard a replay of shard 0. */
+async function selectPlanned(reader: Reader, plan: RestorePlan): Promise<Selection> {
+  const { timeline, target, idleSince } = plan;
+  if (idleSince === undefined) return await select({ ...reader, timeline, target });
+  const store = await new Timelines(reader.store).select(timeline, target);
+  return { store: { ...store, end: { idleSince, lacking: [], dropped: [] } }, target };
+}
+
 /** Restores this shard's data as the restore plan says. @returns its sharding state */
 async function buildPlanned(
   reader: Reader,
@@ -144,7 +159,7 @@ async function buildPlanned(
     const advice = "set spec.sharding, or sharding.shard and --shards";
     throw new ArchiveError("PLAN_REQUIRED", `the store has ${plan.shards} shards: ${advice}`);
   }
-  const selection = await select({ ...reader, timeline: plan.timeline, target: plan.target });
+  const selection = await selectPlanned(reader, plan);
   const shards = await layoutOf(reader, selection, state);
   const own = shards[shard];
   if (own === undefined || shards.length !== plan.shards)

@@ -1,14 +1,23 @@
 /** Keeps a standby at the latest revision that all shards have archived, until it's promoted. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { describeTimeline, type RestorePoint, type RestoreTarget } from "@kvcluster/protocol";
+import {
+  describePoint,
+  describeTimeline,
+  type RestorePoint,
+  type RestoreTarget,
+  TIMELINE_ACTIVE_MS,
+} from "@kvcluster/protocol";
 import {
   ArchiveError,
   DamageError,
+  endMsOf,
   endsInGap,
   notRestorable,
+  numberOf,
   type StoreCatalog,
   Timelines,
+  verifiedPeriodsOf,
 } from "../../archive/index.ts";
 import { CryptoError } from "../../crypto/index.ts";
 import { codeOf } from "../../replica/index.ts";
@@ -103,5 +112,20 @@ async function catchUp(
     store.shards.length === 1 ? LATEST : { type: "revision", revision: point.revision };
   if (catalog !== undefined) await state.advance(catalog, target);
   if (endsInGap(store)) throw notRestorable(store.periods, LATEST);
+  if (endMsOf(store) - point.timeMs > TIMELINE_ACTIVE_MS) checkShardsKeepUp(store, point);
   return point;
+}
+
+/** Reports the shards that hold a standby back. @throws ArchiveError ARCHIVE_INCOMPLETE */
+function checkShardsKeepUp(store: StoreCatalog, point: RestorePoint): void {
+  const behind = store.shards.filter(
+    (one) => (verifiedPeriodsOf(one, store.home).at(-1)?.to.revision ?? 0) <= point.revision,
+  );
+  if (behind.length === 0 || behind.includes(store.home)) return;
+  const names = behind.map((one) => `shard ${numberOf(store, one)}`).join(" and ");
+  throw new ArchiveError(
+    "ARCHIVE_INCOMPLETE",
+    `the standby waits at ${describePoint(point)}, where the archive of ${names} ends. ` +
+      "A promotion gets the other shards' later writes, or names those that it would drop",
+  );
 }
