@@ -21,11 +21,13 @@ import { describeNode, SHARDS_MAX, shardDirectory } from "./launch-settings.ts";
 import { shellWord } from "./lost-data.ts";
 import { writeNodeConfig } from "./node-config.ts";
 import {
+  archiveUrlToRead,
   commit,
   discardUnfinished,
   type RecoveryParts,
   STATUS_FILE,
   UNFINISHED,
+  type WholeStore,
 } from "./recovery.ts";
 import { BEHIND, describeStandby, readPoint } from "./standby-status.ts";
 import { poll } from "./waiting.ts";
@@ -58,7 +60,7 @@ export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
   const follows = settings.restoreUrl === null && (settings.followUrl ?? standby) !== null;
   const resumed = follows && standby?.url === url ? standby : null;
   const source = { ...parts, url, timeline: settings.timeline ?? (resumed?.timeline || null) };
-  const plan = await makePlan(source, named === null && !follows);
+  const plan = await makePlan(source, named === null && !follows, follows ? ["--follow"] : []);
   await recordArchive(parts);
   if (plan === null) return false;
   if (resumed === null || resumed.timeline !== (source.timeline ?? "")) endStandby(directory);
@@ -76,6 +78,20 @@ export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
   return true;
 }
 
+/** Plans to replace this cluster with its archive's last consistent point. @throws LaunchError */
+export async function planWholeStore(parts: RecoveryParts): Promise<WholeStore> {
+  const url = archiveUrlToRead(parts);
+  if (url === null) throw new LaunchError("only an archive has a consistent point of all shards");
+  const source = {
+    ...parts,
+    url,
+    timeline: parts.settings.timeline ?? parts.directory.record.timeline,
+  };
+  const plan = await makePlan(source, false, ["--accept-loss"]);
+  if (plan === null) throw new LaunchError(`${url} is empty`);
+  return { point: plan.latest, restore: () => finish(source, plan, []) };
+}
+
 export function hasCluster({ path }: ClusterDirectory, variable: string): LaunchError {
   return new LaunchError(
     `${path} has a cluster already; ${variable} makes a new one.\n` +
@@ -90,11 +106,15 @@ export function endStandby(directory: ClusterDirectory): void {
 }
 
 /** Plans the restore. @returns null if the archive is empty and `mayBeEmpty` is set */
-async function makePlan(source: Source, mayBeEmpty: boolean): Promise<RestorePlan | null> {
+async function makePlan(
+  source: Source,
+  mayBeEmpty: boolean,
+  flags: readonly string[],
+): Promise<RestorePlan | null> {
   const { url, timeline, settings, directory } = source;
   const { namespace, name } = storeNameOf(source);
   const words = [
-    ...["plan", url, `--to=${settings.restoreTo ?? "latest"}`],
+    ...["plan", url, `--to=${settings.restoreTo ?? "latest"}`, ...flags],
     `--key-ring=${directory.secrets.keyRing}`,
     `--optional-recovery-key=${recoveryKeyOf(source)}`,
     ...(timeline === null ? [] : [`--timeline=${timeline}`]),
@@ -107,6 +127,8 @@ async function makePlan(source: Source, mayBeEmpty: boolean): Promise<RestorePla
       /^\w*KEY/.test(message) && "Set RECOVERY_KEY to the file with the archive's recovery key.",
       /^ARCHIVE_GAP.*restore to/.test(message) &&
         "Set RESTORE to the archive's URL, and RESTORE_TO to that point.",
+      /^ARCHIVE_INCOMPLETE/.test(message) &&
+        "To accept that loss, set RESTORE to the archive's URL, and RESTORE_TO to that revision.",
       /^TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(message) && "Choose a timeline with RESTORE_TIMELINE.",
       /^TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(message) &&
         "Set FOLLOW to the primary's archive for a standby, or RESTORE for an explicit restore.",

@@ -30,6 +30,8 @@ export interface LaunchSettings extends BackupSettings {
   readonly balancerPort: number;
   /** Whether to recover from a lost quorum, using the node with the most up-to-date log. */
   readonly recovers: boolean;
+  /** What a recovery of shards keeps. If null, it asks where transactions may be torn. */
+  readonly recoverTo: "newest" | "consistent" | null;
   /** Whether a recovery ignores the archive and uses only the survivors' data. */
   readonly skipsArchive: boolean;
   /** The shards that a recovery may replace with empty ones, if nothing is left of them. */
@@ -63,6 +65,7 @@ const variables = {
   FOLLOW: "archive URL to follow as a standby, until `kv promote`",
   RECOVERY_KEY: "file with the archive's recovery key (default: secrets/recovery-key.txt)",
   RECOVER: "1: after a loss of quorum, start a new cluster from the newest data that is left",
+  RECOVER_TO: "newest: the newest data of each shard; consistent: the last point of all shards",
   SKIP_ARCHIVE: "1: RECOVER doesn't read the archive, and loses the writes that only it has",
   ABANDON_SHARDS: "such as 2 or 1,2: RECOVER gives up these shards' keys if no data is left",
   TLS: "1: clients use TLS, with generated certificates (default 0: plain HTTP)",
@@ -138,6 +141,12 @@ function readBackupSettings(env: Environment, cwd: string, nowMs: number): Backu
   };
 }
 
+function readRecoverTo(env: Environment): LaunchSettings["recoverTo"] {
+  const text = env["RECOVER_TO"]?.trim() || null;
+  if (text === null || text === "newest" || text === "consistent") return text;
+  throw new LaunchError(`RECOVER_TO must be newest or consistent, not ${JSON.stringify(text)}`);
+}
+
 const base: Bounds = { min: 1, max: 65_535 - NODES_MAX };
 
 /** Reads the settings from the environment. @throws LaunchError naming an invalid variable */
@@ -158,6 +167,7 @@ export function readLaunchSettings(
     balancerPort: readNumber(env, "BALANCER_PORT", { min: 1, max: 65_535 }) ?? 6_500,
     ...readBackupSettings(env, cwd, nowMs),
     recovers: readNumber(env, "RECOVER", { min: 0, max: 1 }) === 1,
+    recoverTo: readRecoverTo(env),
     skipsArchive: readNumber(env, "SKIP_ARCHIVE", { min: 0, max: 1 }) === 1,
     abandonedShards: readAbandonedShards(env),
     isSecure: readNumber(env, "TLS", { min: 0, max: 1 }) === 1,

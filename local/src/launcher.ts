@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import type { CertificatePair } from "@kvcluster/certificates";
 import { KVStoreClient, mintToken, readSecret } from "@kvcluster/client";
 import type { ShardAddress } from "@kvcluster/protocol";
-import { endStandby, hasCluster, prepareArchive } from "./archive-restore.ts";
+import { endStandby, hasCluster, planWholeStore, prepareArchive } from "./archive-restore.ts";
 import { ArchiveWatch } from "./archive-watch.ts";
 import { warnIfUnarchived, withArchive } from "./archiving.ts";
 import { Balancer } from "./balancer/balancer.ts";
@@ -335,7 +335,7 @@ export class Launcher {
     }
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));
     this.#processes.clear();
-    await recover(this.#recoveryParts);
+    await recover({ ...this.#recoveryParts, planWholeStore });
     this.#assertNotStopping();
     this.#startNodes(this.#nodesToRun(0));
   }

@@ -26,6 +26,7 @@ import {
   rmSync,
 } from "node:fs";
 import { basename, join } from "node:path";
+import { describePoint, type RestorePoint } from "@kvcluster/protocol";
 import { runBackupTool } from "./backup-tool.ts";
 import type { ClusterDirectory } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
@@ -62,9 +63,24 @@ type Contents =
   | ({ readonly state: "member"; readonly clusterId: string } & LogEnd)
   | { readonly state: "damaged"; readonly reason: string };
 
+/** The last consistent point of all shards, and how to take the store back to it. */
+export interface WholeStore {
+  readonly point: RestorePoint;
+  restore(): Promise<void>;
+}
+
+interface Recovery extends RecoveryParts {
+  planWholeStore(parts: RecoveryParts): Promise<WholeStore>;
+}
+
 /** Recovers a stopped cluster. @throws LaunchError, leaving the old cluster unchanged */
-export async function recover(parts: RecoveryParts): Promise<void> {
+export async function recover(parts: Recovery): Promise<void> {
   const { settings, directory, print } = parts;
+  if (settings.recoverTo === "consistent") {
+    const { point, restore } = await parts.planWholeStore(parts);
+    print(`Taking all shards back to ${describePoint(point)}. Later writes are lost.`);
+    return await restore();
+  }
   const survivors: LocalNode[] = [];
   for (const shard of [0, ...directory.shardNumbers()]) {
     // Pick each shard's most up-to-date node. A shard with none is restored from the archive.
@@ -104,7 +120,7 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   commit(parts, [output], "Recovered");
 }
 
-function archiveUrlToRead({ settings, directory }: RecoveryParts): string | null {
+export function archiveUrlToRead({ settings, directory }: RecoveryParts): string | null {
   return settings.skipsArchive ? null : (directory.record.archive?.url ?? null);
 }
 
@@ -137,9 +153,8 @@ function reportSources(
   }
 }
 
-async function recoverShards(parts: RecoveryParts, survivors: readonly LocalNode[]): Promise<void> {
+async function recoverShards(parts: Recovery, survivors: readonly LocalNode[]): Promise<void> {
   const { settings, directory, print } = parts;
-  print("The shards may be from different moments: a write may survive without an earlier one.");
   mkdirSync(join(directory.path, UNFINISHED), { mode: 0o700 });
   const file = join(directory.path, UNFINISHED, "salvaged.kvsnap");
   const directories = survivors.map(({ dataDir }) => dataDir);
@@ -154,9 +169,38 @@ async function recoverShards(parts: RecoveryParts, survivors: readonly LocalNode
   reportSources(parts, Object.values(salvaged.members ?? [salvaged]));
   for (const range of salvaged.incompleteRanges ?? [])
     print(`Keys from ${range} are lost or may be outdated. Compare them with a backup.`);
+  for (const range of salvaged.outdatedRanges ?? [])
+    print(`Keys from ${range} may lack their latest writes.`);
+  await checkTransactions(parts, salvaged);
   const outputs = await buildShards(parts, file, salvaged.shards ?? 1);
   rmSync(file);
   commit(parts, outputs, "Recovered");
+}
+
+/** Has the user choose if transactions may be torn, and the archive can avoid it. */
+async function checkTransactions(
+  parts: Recovery,
+  { tornShards = [], revision }: { tornShards?: readonly number[]; revision: number },
+): Promise<void> {
+  if (tornShards.length === 0) return;
+  const names = tornShards.map((shard) => `shard ${shard}`).join(" and ");
+  const risk = `${names} may lack parts of transactions that other shards have`;
+  if (parts.settings.recoverTo === "newest" || archiveUrlToRead(parts) === null)
+    return parts.print(`warning: ${risk}. \`npx kv shards\` lists the ranges to check.`);
+  discardUnfinished(parts.directory);
+  const consistent = await parts.planWholeStore({ ...parts, print: () => undefined }).then(
+    ({ point }) =>
+      `Takes all shards back to ${describePoint(point)}. Every transaction is whole.\n` +
+      `    All later writes are lost, up to revision ${revision}, also on the intact shards.`,
+    (error: unknown) => `Isn't possible now: ${messageOf(error)}`,
+  );
+  throw new LaunchError(
+    `${risk}. Nothing was changed. Choose one:\n\n` +
+      `  RECOVER=1 RECOVER_TO=consistent make run\n    ${consistent}\n` +
+      "  RECOVER=1 RECOVER_TO=newest make run\n" +
+      "    Keeps the newest data of each shard. Only the ranges above lose writes,\n" +
+      "    but a transaction over several shards may be kept in part.",
+  );
 }
 
 /** Checks that the user has named each shard of which nothing is left. @throws LaunchError */

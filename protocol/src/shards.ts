@@ -45,6 +45,7 @@ export const shardingRequestSchema = jsonObject(
     balance: Type.Optional(
       flag("Enables the balancer (default). If false, ranges move only on request or for a drain"),
     ),
+    clearLosses: Type.Optional(flag("If true, empties the list of the latest recovery's `losses`")),
     retainMs: Type.Optional(
       Type.Integer({
         minimum: 0,
@@ -158,7 +159,8 @@ const loss = jsonObject({
   lost: Type.Enum(["recentWrites", "someKeys", "allKeys"], {
     description:
       "`recentWrites`: the range was set back to an older copy, which may lack the latest " +
-      "writes. `someKeys`: only a move's partial copy was left, so keys may be missing or " +
+      "writes, including its part of a transaction whose other parts remain. " +
+      "`someKeys`: only a move's partial copy was left, so keys may be missing or " +
       "outdated. `allKeys`: the range was emptied",
   }),
 });

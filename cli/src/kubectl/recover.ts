@@ -19,6 +19,7 @@ import {
 } from "./connect.ts";
 import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
 import { getCluster, getStore, type KVCluster, type Shard } from "./kvcluster.ts";
+import { describeChoice, printWholeStore } from "./whole-store.ts";
 
 const POLL_MS = 2_000;
 const RESOURCE = "kvrestores.kvcluster.io";
@@ -27,6 +28,7 @@ interface RecoverFlags {
   readonly skip?: string;
   readonly skipArchive?: boolean;
   readonly abandon?: boolean;
+  readonly consistent?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   /** How long to wait for the recovery, or false for `--no-wait`. */
@@ -362,6 +364,7 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
     abandons: flags.abandon === true,
   });
   await session.note(`\n${lines.join("\n")}\n`);
+  if (otherShards.length > 0) await session.note(describeChoice(cluster));
   if (flags.dryRun === true) {
     const naming = { name: `${name}-recovery-${clusterId.slice(0, 8)}` };
     const manifest = manifestOf(recovery, naming);
@@ -465,6 +468,7 @@ export function addRecoverCommand(program: Command, parts: PluginParts): void {
   ): Promise<void> => {
     const waitMs = flags.wait === false ? 0 : parseDuration(flags.wait, "--wait") * 1_000;
     const found = await findCluster(name, session.flags, session.streams);
+    if (flags.consistent === true) return await printWholeStore(session, found);
     const { cluster, kubectl } = found;
     if (cluster.pausedBy === "spec.paused") {
       throw new Error("spec.paused is true, so the operator would do nothing: set it to false");
@@ -489,6 +493,7 @@ export function addRecoverCommand(program: Command, parts: PluginParts): void {
     .option("--skip <members>", "don't wait for the volumes of these members: store-1,store-2")
     .option("--skip-archive", "don't read the archive; writes that only it has are lost")
     .option("--abandon", "if nothing is left of a shard, give up its keys and keep the others")
+    .option("--consistent", "print a KVCluster that restores all shards to one point instead")
     .option("--dry-run", "print the KVRestore instead of creating it")
     .option("-y, --yes", "don't ask")
     .option("--wait <time>", "how long to wait until the store serves: 90s, 15m", "30m")

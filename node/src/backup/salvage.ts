@@ -16,7 +16,7 @@ import { encodeBackup, encodeShardedBackup } from "../service/index.ts";
 import type { Salvaged, SalvageSource, StoppedMember } from "../storage/index.ts";
 import { abandonedShard, type LostShard } from "./restore/lost-shard.ts";
 import { NewestData, type RecoveryArchive } from "./restore/recovery.ts";
-import { exportState, finishParts, summaryOf } from "./restore/salvaged-state.ts";
+import { exportState, finishTransactions, summaryOf } from "./restore/salvaged-state.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -36,6 +36,8 @@ interface Salvage {
         readonly members: Readonly<Record<number, Salvaged>>;
         /** The shards of which nothing is left. The backup's `incompleteRanges` has their keys. */
         readonly abandonedShards: readonly number[];
+        /** The shards that may lack their part of a transaction. */
+        readonly tornShards: readonly number[];
       };
 }
 
@@ -64,13 +66,16 @@ function encode(survivors: readonly Survivor[]): Salvage {
   const extra = survivors.find((one) => !shards.includes(one));
   if (extra !== undefined)
     throw new Error(`${extra.identity.name} repeats a shard, or isn't in this store: ${advice}`);
-  const [home, ...participants] = shards;
-  if (home !== undefined) for (const { engine } of participants) finishParts(engine, home.engine);
+  const torn = finishTransactions(shards.map(({ engine }) => engine));
+  // Nothing shows that the archive has a shard's last writes.
+  const outdated = shards.flatMap(({ found }, at) =>
+    torn.includes(at) || found.source === "archive" ? at : [],
+  );
   const sources = shards.map(({ engine }) => exportState(engine));
   const name = shards.map(({ identity }) => identity.name).join(", ");
   const origin = { clusterId: map.shards[0]?.clusterId ?? "", name, isPointInTime: false };
   const bytes = encodeShardedBackup(
-    { ...origin, salvage },
+    { ...origin, salvage: { ...salvage, outdated } },
     {
       revision: Math.max(...sources.map(({ revision }) => revision)),
       states: shards.map(({ sharding }, shard) => sharding ?? firstShardState(shard, map)),
@@ -79,7 +84,7 @@ function encode(survivors: readonly Survivor[]): Salvage {
   );
   const members = Object.fromEntries(shards.map(({ found }, shard) => [shard, found]));
   const abandonedShards = shards.flatMap(({ found }, at) => (found.source === "none" ? at : []));
-  return { bytes, found: { members, abandonedShards } };
+  return { bytes, found: { members, abandonedShards, tornShards: torn } };
 }
 
 /** Returns a shard for which no surviving member's data was given. */

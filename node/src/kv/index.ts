@@ -194,6 +194,7 @@ export {
   newestMap,
   type RestoredShards,
   restoreShards,
+  withLosses,
 } from "./shard/restore.ts";
 export type {
   CopyCursor,

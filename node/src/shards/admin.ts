@@ -32,6 +32,7 @@ export interface ShardingSpec {
   readonly prefixes?: readonly string[] | undefined;
   readonly balances?: boolean | undefined;
   readonly retainMs?: number | undefined;
+  readonly clearLosses?: boolean | undefined;
 }
 
 /** The longest pause between attempts to recover lost shards, so concurrent ones can finish. */
@@ -164,6 +165,7 @@ export class ShardAdmin {
         dedicated: map.dedicated.filter(({ shard }) => shards[shard]?.phase !== "draining"),
         balances: spec.balances ?? map.balances,
         retainMs: spec.retainMs ?? map.retainMs,
+        recovery: spec.clearLosses ? null : map.recovery,
       };
     });
   }

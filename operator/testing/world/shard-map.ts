@@ -12,7 +12,7 @@ interface Entry extends ShardAddress {
   readonly emptySince: number | null;
 }
 
-export interface MapState extends Required<ShardingRequest> {
+export interface MapState extends Required<Omit<ShardingRequest, "clearLosses">> {
   readonly version: number;
   readonly shards: readonly Entry[];
 }

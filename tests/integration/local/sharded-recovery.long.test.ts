@@ -174,3 +174,36 @@ test("a shard 0 that was rolled back stops the start, and its recovery reuses no
   assert.ok((await after.put("a/key", "")).revision > revision);
   await verifyAndStop(recovered);
 });
+
+for (const [choice, values] of [
+  ["consistent", ["", ""]],
+  ["newest", ["", "new"]],
+] as const) {
+  test(`a recovery that would keep half a transaction asks, and then keeps the ${choice} data`, async () => {
+    const [data, bucket, copy] = [makeDirectory(), makeDirectory(), makeDirectory()];
+    const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
+    const first = run({ ...env, SHARDS: "2", ARCHIVE: `file://${bucket}` });
+    await using client = await connect(first);
+    await fill(client);
+    assert.equal(await first.interrupt(), 0, first.output);
+    cpSync(bucket, copy, { recursive: true });
+
+    const second = run(env);
+    await using writer = await connect(second);
+    await writer.batch(KEYS.map((key) => ({ type: "put", key, value: "new" })));
+    assert.equal(await second.interrupt(), 0, second.output);
+    for (const lost of [bucket, join(data, "node-1")]) rmSync(lost, { recursive: true });
+    cpSync(copy, bucket, { recursive: true });
+
+    const stopped = run({ ...env, RECOVER: "1" });
+    await stopped.ended();
+    assert.match(stopped.output, /shard 0 may lack parts of transactions.*back to revision/s);
+    const recovered = run({ ...env, RECOVER: "1", RECOVER_TO: choice });
+    await using after = await connect(recovered);
+    for (const [at, key] of KEYS.entries())
+      assert.equal((await after.get(key))?.text(), values[at]);
+    assert.equal((await after.admin.shards()).losses.length > 0, choice === "newest");
+    assert.deepEqual((await after.admin.configureShards({ clearLosses: true })).losses, []);
+    await verifyAndStop(recovered);
+  });
+}

@@ -29,6 +29,7 @@ import {
   TAG_VALUE,
   toBound,
   valueOwner,
+  withLosses,
 } from "../../kv/index.ts";
 import {
   CHUNK_BYTES_MAX,
@@ -54,6 +55,8 @@ export interface BackupSummary {
   readonly pointInTime?: boolean;
   /** Key ranges that no salvaged shard has in full, so any key may be missing or stale. */
   readonly incompleteRanges?: readonly string[];
+  /** Key ranges of a salvaged backup that may lack writes, or parts of transactions. */
+  readonly outdatedRanges?: readonly string[];
 }
 
 /**
@@ -71,6 +74,7 @@ export async function scanBackup(
   for await (const { shard, chunk } of chunks) decoding(() => scans[shard]?.push(chunk));
   const totals = scans.map((scan) => scan.finish());
   const keysPerShard = totals.map(({ keys }) => keys);
+  const outdated = shards?.losses.filter(({ lost }) => lost === "recentWrites") ?? [];
   const text = (name: string): string => String(fields[name] ?? "");
   return {
     ...{ clusterId: text("clusterId"), node: text("node"), createdAt: text("createdAt") },
@@ -82,6 +86,7 @@ export async function scanBackup(
       pointInTime: shards.isPointInTime,
       incompleteRanges: shards.incomplete.map(describeRange),
     }),
+    ...(outdated.length > 0 && { outdatedRanges: outdated.map(describeRange) }),
   };
 }
 
@@ -265,7 +270,7 @@ function decodeSalvage({ salvage }: BackupHeader["fields"]): BackupHeader["salva
 }
 
 function decodeShards(fields: BackupHeader["fields"]): BackupHeader["shards"] {
-  const { shards, revision, pointInTime } = fields;
+  const { shards, revision, pointInTime, salvage } = fields;
   if (!Array.isArray(shards) || shards.length > SHARDS_MAX || !Number.isSafeInteger(revision))
     throw new DecodeError("no shards or no revision");
   const states = shards.map((state) =>
@@ -275,7 +280,13 @@ function decodeShards(fields: BackupHeader["fields"]): BackupHeader["shards"] {
   if (map.shards.length !== states.length || states.some(({ shard }, at) => shard !== at))
     throw new DecodeError("the shards don't match their map");
   const isPointInTime = pointInTime === true;
-  return { ...restoreShards(states), revision: Number(revision), isPointInTime };
+  // A salvage by release 0.1.0 doesn't say which shards are outdated.
+  const { outdated = isPointInTime ? [] : [...states.keys()] } = Object(salvage);
+  return {
+    ...withLosses(restoreShards(states), outdated),
+    revision: Number(revision),
+    isPointInTime,
+  };
 }
 
 /** Opens a backup file. @throws BackupError if it's invalid, possibly only at its last chunk */

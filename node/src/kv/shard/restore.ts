@@ -119,3 +119,19 @@ function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["gar
 export function newestMap(maps: readonly ShardMap[]): ShardMap {
   return maps.reduce((newest, map) => (map.version > newest.version ? map : newest));
 }
+
+/** Records in the shard map what a store has lost that was salvaged as a whole. */
+export function withLosses(restored: RestoredShards, outdated: readonly number[]): RestoredShards {
+  const { states } = restored;
+  const ranges = outdated.flatMap((shard) => states[shard]?.owned ?? []);
+  const losses = firstLosses([
+    ...restored.losses.filter(({ lost }) => lost !== "recentWrites"),
+    ...ranges.map(({ start, end }) => ({ start, end, lost: "recentWrites" as const })),
+  ]);
+  const recovery = losses.length === 0 ? null : { replaced: "", losses };
+  return {
+    ...restored,
+    losses,
+    states: states.map((one) => ({ ...one, map: { ...one.map, recovery } })),
+  };
+}

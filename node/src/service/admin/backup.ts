@@ -24,7 +24,12 @@ interface Origin {
   readonly clusterId: string;
   readonly name: string;
   /** Set if this backup is made from a stopped node's files during a recovery from quorum loss. */
-  readonly salvage?: { readonly firstRevision: number; readonly isReadOnly: boolean };
+  readonly salvage?: {
+    readonly firstRevision: number;
+    readonly isReadOnly: boolean;
+    /** The shards that may lack writes, or their parts of writes that other shards have. */
+    readonly outdated?: readonly number[];
+  };
 }
 
 /** Encodes a backup file's header, which precedes the first chunk. */

@@ -89,7 +89,7 @@ function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | 
 }
 
 /** Converts the current shard map to a request that would configure exactly that map. */
-function requestOf(map: ShardsResponse): Required<ShardingRequest> {
+function requestOf(map: ShardsResponse): Required<Omit<ShardingRequest, "clearLosses">> {
   const { prefixes, balance, retainMs } = map;
   const staying = map.shards.slice(1).filter(({ phase }) => phase !== "draining");
   const shards = staying.map(toAddress);
