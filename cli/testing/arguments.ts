@@ -122,6 +122,7 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   "shards which": [[key]],
   "shards hints": [[], ["--clear"]],
   "shards move": [[key, shard]],
+  "shards clear-losses": [[]],
   "shards cancel": [[]],
   "shards recover": [[slot("name", "1=http://127.0.0.1:1")]],
   tenants: [[]],

@@ -2,6 +2,7 @@
 import type { BackupStatus, ClusterAdmin, ShardBackupStatus } from "@kvcluster/client";
 import {
   archivingProblemOf,
+  findStoreBackupProblems,
   formatBytes,
   isFlushed,
   isUnchanged,
@@ -41,6 +42,7 @@ export async function status(session: Session): Promise<void> {
   const warnings = shards.flatMap((shard) =>
     warningsOf(shard).map((text) => (shards.length > 1 ? `shard ${shard.shard}: ${text}` : text)),
   );
+  for (const { message } of findStoreBackupProblems(found, Date.now())) warnings.push(message);
   for (const other of otherTimelines)
     warnings.push(sharedArchiveWarning(describeTimeline({ ...other, id: other.timeline })));
   if (!shards.some(({ isEnabled }) => isEnabled))
@@ -49,7 +51,8 @@ export async function status(session: Session): Promise<void> {
   await session.printTable([head, ...shards.map(shardRow)]);
   if (session.format === "value") return;
   await session.printLine("");
-  if (shards.every(({ isListed }) => isListed)) await printPeriods(session, periods);
+  if (shards.every((one) => one.isListed || one.isUnreachable))
+    await printPeriods(session, periods);
   else await session.printLine("The restorable periods are unknown until the archive is listed.");
   if (isUnchanged(found)) await session.printLine("Nothing has changed since then.");
   const nextMs = Math.min(...shards.flatMap(({ nextFullMs }) => nextFullMs ?? []));
@@ -66,6 +69,7 @@ export async function status(session: Session): Promise<void> {
 }
 
 function stateOf(shard: ShardBackupStatus): string {
+  if (shard.isUnreachable) return "UNREACHABLE";
   if (!shard.isEnabled) return "off";
   if (shard.problems.some(({ task }) => task !== "delete")) return "FAILING";
   if (!shard.isListed) return "starting";
@@ -80,7 +84,7 @@ function shardRow(shard: ShardBackupStatus): readonly string[] {
     String(shard.shard),
     stateOf(shard),
     String(shard.revision),
-    String(shard.archivedRevision),
+    shard.isUnreachable ? "-" : String(shard.archivedRevision),
     shard.isListed || shard.lagMs > 0 ? formatDuration(shard.lagMs) : "-",
     `${Math.round(shard.logShare * 100)} %`,
     shard.runningFull === null ? full : `running, ${formatBytes(shard.runningFull.bytes)}`,
@@ -120,6 +124,16 @@ interface Wait {
   readonly otherwise: string;
 }
 
+class SilentShardError extends Error {}
+
+/** Returns a status that every shard's leader has contributed to. */
+async function statusOfAll(admin: ClusterAdmin): Promise<BackupStatus> {
+  const found = await admin.backupStatus();
+  const silent = found.shards.find(({ isUnreachable }) => isUnreachable);
+  if (silent !== undefined) throw new SilentShardError(silent.problems[0]?.message);
+  return found;
+}
+
 function startAndWait(session: Session, wait: Wait): Promise<BackupStatus> {
   const display = new StageProgress(session);
   const follow = async (admin: ClusterAdmin, signal: AbortSignal): Promise<BackupStatus> => {
@@ -134,10 +148,11 @@ function startAndWait(session: Session, wait: Wait): Promise<BackupStatus> {
       await display.show(problem === null ? progress : waitingFor(`a retry after ${problem}`));
       await pause(POLL_MS, signal);
       try {
-        latest = await admin.backupStatus();
+        latest = await statusOfAll(admin);
         problem = uploadProblemOf(latest);
       } catch (error) {
-        if (!(error instanceof KVClientError && error.retryable)) throw error;
+        const isRetried = error instanceof KVClientError && error.retryable;
+        if (!(isRetried || error instanceof SilentShardError)) throw error;
         problem = error.message;
       }
     }
@@ -180,7 +195,7 @@ function lastFullBytes({ fullBackups }: ShardBackupStatus): number {
 /** Waits until every shard's leader encrypts new backup objects with the given key. */
 export async function awaitKey(session: Session, keyId: string): Promise<void> {
   await startAndWait(session, {
-    start: (admin) => admin.backupStatus(),
+    start: statusOfAll,
     progressOf: ({ shards }) => {
       if (!shards.every(({ isEnabled }) => isEnabled)) throw new Error(DISABLED);
       const isUsed = shards.every(({ keysNeeded }) => keysNeeded.includes(keyId));
@@ -271,7 +286,7 @@ export function endDemotion(session: Session, force: boolean): Promise<BackupSta
     start: (admin) =>
       admin.promoteCluster({ force }).catch(async (error: unknown) => {
         if (!(error instanceof KVClientError && error.code === "DEMOTED")) throw error;
-        const found = await admin.backupStatus();
+        const found = await statusOfAll(admin);
         const isSlow = found.shards.every((one) => one.demotion === "none" || isPending(one));
         if (isSlow && uploadProblemOf(found) === null) return found;
         throw error;

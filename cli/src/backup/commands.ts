@@ -136,6 +136,7 @@ export function addBackupCommands(program: Command, streams: CliStreams): void {
     .command("promote")
     .description("promote the standby in KV_DATA, or make a demoted store writable again")
     .option("--force", "don't wait for the archive; the last writes may be lost")
+    .option("--accept-loss", "also drop archived writes that can't be restored on all shards")
     .option("--timeline <id>", "the timeline that the standby takes over, if there is a choice")
     .option("--yes", "don't ask for confirmation")
     .action(run(streams, () => import("./promote.ts"), "promote"));

@@ -19,6 +19,7 @@ const POLL_MS = 100;
 
 interface PromoteFlags {
   readonly force?: boolean;
+  readonly acceptLoss?: boolean;
   readonly timeline?: string;
   readonly yes?: boolean;
 }
@@ -40,6 +41,7 @@ export async function promote(
     const plan = await runTool(session, ["plan", standby.url], {
       ...localKeys(session),
       timeline: flags.timeline ?? (standby.timeline || undefined),
+      "accept-loss": flags.acceptLoss,
       standby: standbyId(directory),
       promote: flags.force === true ? "forced" : "planned",
     });

@@ -9,6 +9,7 @@ import {
   findClusterProblems,
   findSecurityProblems,
   findShardProblems,
+  findStoreBackupProblems,
   operatedBy,
   type Severity,
   sortFindings,
@@ -19,6 +20,7 @@ import type {
   ClusterMember,
   ClusterSecurity,
 } from "@kvcluster/protocol";
+import { describePoint } from "@kvcluster/protocol";
 import { createClient, type Session } from "../session.ts";
 import {
   atEach,
@@ -32,6 +34,7 @@ const RUNBOOKS = "docs/operations/runbooks";
 const styles = { critical: "red", warning: "yellow", unknown: "yellow", advice: "dim" } as const;
 /** Maximum attempts per member. Advertised addresses are often unreachable from outside. */
 const MEMBER_ATTEMPTS_MAX = 3;
+const BACKUP_MS = 5_000;
 const SAMPLE_MS = 5_000;
 /** How much metric history is fetched, with a margin in case this machine's clock is ahead. */
 const HISTORY_MS = 600_000;
@@ -196,7 +199,9 @@ async function checkCluster(
   given: readonly EndpointReport[],
 ): Promise<readonly Finding[]> {
   const reports = await withOtherMembers(session, given);
-  return diagnose({ reports, ...(await session.withClient(queryDetails)) });
+  const findings = diagnose({ reports, ...(await session.withClient(queryDetails)) });
+  const backups = leaderResponse(reports) === null ? [] : await checkBackups(session, true);
+  return sortFindings([...findings, ...backups]);
 }
 
 /** Checks one shard. Each shard is a cluster of its own, so the rules see only its members. */
@@ -219,6 +224,22 @@ async function checkShard(
   }
 }
 
+/** Prints and checks the store's restorable point. @param isUp whether all shards are available */
+async function checkBackups(session: Session, isUp: boolean): Promise<readonly Finding[]> {
+  try {
+    const status = await session.withClient(({ admin }) =>
+      admin.backupStatus({ timeoutMs: BACKUP_MS }),
+    );
+    const end = status.periods.at(-1)?.to;
+    if (end !== undefined && !session.wantsDocuments)
+      await session.printLine(`The whole store is archived up to ${describePoint(end)}`);
+    return findStoreBackupProblems(status, Date.now());
+  } catch (error) {
+    const [message, remedy] = ["The backups couldn't be checked", "Run kv backup status."];
+    return isUp ? [{ severity: "unknown", message, impact: messageOf(error), remedy }] : [];
+  }
+}
+
 async function checkShards(
   session: Session,
   given: readonly EndpointReport[],
@@ -238,6 +259,7 @@ async function checkShards(
     ...findShardProblems(status),
     ...findUnreachableEndpoints(given),
     ...own,
+    ...(await checkBackups(session, numbers.length === status.shards.length)),
     ...shared,
   ]);
 }

@@ -228,6 +228,10 @@ export function addShardsCommands(program: Command, streams: CliStreams): void {
         "\nExample:\n  kv shards recover 2=http://10.0.2.1:5000",
     )
     .action(run("recover"));
+  shards
+    .command("clear-losses")
+    .description("stop listing the last recovery's losses, once you have checked those ranges")
+    .action(run("clearLosses"));
 }
 
 export function addTenantsCommands(program: Command, streams: CliStreams): void {

@@ -5,7 +5,6 @@ import type {
   KVStoreClient,
   MoveRequest,
   MoveStatus,
-  RangeLoss,
   ShardAddress,
   ShardsResponse,
   ShardUsage,
@@ -13,6 +12,7 @@ import type {
 import {
   copiedShare,
   describeHotspot,
+  describeLoss,
   describeMove,
   describePhase,
   describeRange,
@@ -45,16 +45,6 @@ function usageCells({ keys, bytes, requestsPerSecond }: ShardUsage): readonly st
 
 function describeHints(prefixes: readonly string[]): string {
   return `hints: ${prefixes.map((one) => JSON.stringify(one)).join(", ") || "none"}`;
-}
-
-const LOSSES = {
-  recentWrites: "may have lost its latest writes",
-  someKeys: "has only a partial copy of its keys",
-  allKeys: "has lost all its keys",
-} as const;
-
-function describeLoss(loss: RangeLoss): string {
-  return `${describeRange(loss)} ${LOSSES[loss.lost]}`;
 }
 
 function notesOf(status: ShardsResponse): readonly string[] {
@@ -124,6 +114,13 @@ export async function cancel(session: Session): Promise<void> {
   await session.print(status, move === null ? "no move is running now" : describeMove(move));
 }
 
+export async function clearLosses(session: Session): Promise<void> {
+  const status = await session.withClient(({ admin }) =>
+    admin.configureShards({ clearLosses: true }),
+  );
+  await session.print(status, "the last recovery's losses are no longer listed");
+}
+
 async function addressAt(session: Session, endpoints: string): Promise<ShardAddress> {
   await using client = await createClient({ ...session.clientOptions, endpoints });
   const { clusterId, members } = await client.cluster();
@@ -150,6 +147,10 @@ export async function recover(
   const ranges = lostRanges(status, lost).map((range) => `  ${describeRange(range)}`);
   const effect = "These ranges keep only what the new clusters have, which may be nothing:";
   await session.note(ranges.length > 0 ? [effect, ...ranges].join("\n") : "No range is affected.");
+  await session.note(
+    "Each shard keeps its newest data, so a transaction over several shards may be kept in part.\n" +
+      "To keep transactions whole, and lose all shards' later writes, restore the whole store.",
+  );
   if (!yes) await session.requireConfirmation(`Replace shard ${lost.join(", ")}?`);
   const shards = status.shards.map(
     ({ number, clusterId, members }) => replacements.get(number) ?? { clusterId, members },

@@ -12,11 +12,16 @@ import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
 const RESOURCE = "kvclusters.kvcluster.io";
 /** Requests a promotion. A GitOps sync would revert an edit of the spec. */
 const ANNOTATION = "kvcluster.io/promote";
+const ACCEPT_LOSS = "kvcluster.io/accept-loss";
 const POLL_MS = 2_000;
 /** Matches the errors that block a planned promotion but not a forced one. */
 const PLANNED_ONLY = /FENCE_FAILED|force the promotion/;
 
+/** Matches the errors that `--accept-loss` overrides. */
+const LOSS = /ARCHIVE_INCOMPLETE|ARCHIVE_GAP: the latest/;
+
 interface PromoteFlags {
+  readonly acceptLoss?: boolean;
   readonly force?: boolean;
   readonly yes?: boolean;
   readonly wait: string;
@@ -27,6 +32,7 @@ interface Standby {
   readonly follows: boolean;
   /** Whether the spec or the annotation asks for a forced promotion. */
   readonly isForced: boolean;
+  readonly acceptsLoss: boolean;
   readonly clusterId: string | undefined;
   /** Whether the operator has updated the KVCluster's status since its spec last changed. */
   readonly isCurrent: boolean;
@@ -55,6 +61,7 @@ function decodeStandby(document: unknown): Standby {
   return {
     ...{ clusterId, follows: archive?.follow === true },
     isForced: [archive?.promote, metadata.annotations?.[ANNOTATION]].includes("Forced"),
+    acceptsLoss: metadata.annotations?.[ACCEPT_LOSS] === "true",
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
     // Look for a demotion in Degraded's message too, as its reason names only the worst problem.
@@ -89,6 +96,12 @@ async function awaitStatus(
   }
 }
 
+function overrides(wish: Pick<Standby, "isForced" | "acceptsLoss">, obstacle: string): boolean {
+  return (
+    (wish.isForced && PLANNED_ONLY.test(obstacle)) || (wish.acceptsLoss && LOSS.test(obstacle))
+  );
+}
+
 function notStandby(name: string): Error {
   return new Error(`${name} isn't a standby. To undo a demotion: kubectl kv demote ${name} --undo`);
 }
@@ -103,15 +116,16 @@ async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Prom
     );
   }
   if (standby.clusterId !== undefined) return;
-  const isOverridden = flags.force === true && PLANNED_ONLY.test(standby.obstacle ?? "");
-  if (standby.obstacle !== undefined && !isOverridden) {
+  const wish = { isForced: flags.force === true, acceptsLoss: flags.acceptLoss === true };
+  if (standby.obstacle !== undefined && !overrides(wish, standby.obstacle)) {
     throw new Error(`${name} can't be promoted, and nothing was changed: ${standby.obstacle}`);
   }
   if (flags.force === true && flags.yes !== true) {
     await session.requireConfirmation(`Promote ${name}, and lose the writes that aren't archived?`);
   }
   const mode = flags.force === true || standby.isForced ? "Forced" : "Planned";
-  await kubectl.patch(RESOURCE, name, { metadata: { annotations: { [ANNOTATION]: mode } } });
+  const annotations = { [ANNOTATION]: mode, ...(wish.acceptsLoss && { [ACCEPT_LOSS]: "true" }) };
+  await kubectl.patch(RESOURCE, name, { metadata: { annotations } });
 }
 
 /** Waits for the promotion. @returns null at the deadline @throws Error if waiting can't help */
@@ -122,7 +136,7 @@ function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
     const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
     if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
     // After a promotion is forced, ignore leftover errors that block only an unforced one.
-    if (obstacle !== undefined && !(standby.isForced && PLANNED_ONLY.test(obstacle))) {
+    if (obstacle !== undefined && !overrides(standby, obstacle)) {
       const next = "The operator continues it once that is resolved";
       throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);
     }
@@ -196,6 +210,7 @@ export function addSwitchCommands(program: Command, { streams }: PluginParts): v
     .description("start the nodes of a standby, once its primary is demoted")
     .summary("promote a standby")
     .option("--force", "don't wait for the demotion; the last writes may be lost")
+    .option("--accept-loss", "also drop archived writes that can't be restored on all shards")
     .option("--yes", "don't ask for confirmation")
     .option("--wait <time>", "how long to wait until it is Ready: 90s, 15m", "30m")
     .action(actionOf(streams, promote));

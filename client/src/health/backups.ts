@@ -1,5 +1,14 @@
 /** Functions that decide from a backup status whether the archive is healthy and current. */
-import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
+import {
+  type BackupProblem,
+  type BackupStatus,
+  describePoint,
+  type ShardBackupStatus,
+} from "@kvcluster/protocol";
+import type { Finding } from "./finding.ts";
+
+/** How old the last restorable point of a changed store may be. The alert has the same limit. */
+const STORE_LAG_MS_MAX = 300_000;
 
 /** Returns the first problem that hinders archiving, ignoring failures to delete old backups. */
 export function archivingProblemOf({ shards }: Pick<BackupStatus, "shards">): BackupProblem | null {
@@ -32,4 +41,29 @@ export function isFlushed({ shards }: BackupStatus, revision: number): boolean {
 /** The store's revision, which is the highest of any shard. */
 export function revisionOf({ shards }: BackupStatus): number {
   return Math.max(...shards.map(({ revision }) => revision));
+}
+
+/** Reports a store whose restorable point has stopped, or is far behind its writes. */
+export function findStoreBackupProblems(status: BackupStatus, nowMs: number): readonly Finding[] {
+  const { shards, periods } = status;
+  if (!shards.some(({ isEnabled }) => isEnabled)) return [];
+  const end = periods.at(-1)?.to;
+  const stopped = shards.filter((one) => one.isUnreachable || !one.isEnabled);
+  const isBehind = end
+    ? end.revision < revisionOf(status) && nowMs - end.timeMs > STORE_LAG_MS_MAX
+    : archivingProblemOf(status) !== null;
+  if (stopped.length === 0 && !isBehind) return [];
+  const causes = stopped.map(({ shard }) => `Shard ${shard} reports no backups. `).join("");
+  return [
+    {
+      severity: "warning",
+      message: end
+        ? `The whole store is archived only up to ${describePoint(end)}`
+        : "No restorable point of the whole store is known",
+      impact: `${causes}A restore may lose the later writes of all shards.`,
+      remedy: "Make sure that every shard has a leader that reaches the archive.",
+      command: "kv backup status",
+      runbook: "KVClusterBackupLagging",
+    },
+  ];
 }

@@ -4,7 +4,14 @@
  */
 
 export { findAccessProblems, quotaState } from "./access.ts";
-export { archivingProblemOf, isArchiving, isFlushed, isUnchanged, revisionOf } from "./backups.ts";
+export {
+  archivingProblemOf,
+  findStoreBackupProblems,
+  isArchiving,
+  isFlushed,
+  isUnchanged,
+  revisionOf,
+} from "./backups.ts";
 export { byteUnitOf, formatBytes } from "./bytes.ts";
 export {
   type ClusterObservation,
@@ -28,6 +35,7 @@ export {
 export {
   copiedShare,
   describeHotspot,
+  describeLoss,
   describeMove,
   describePhase,
   describeRange,

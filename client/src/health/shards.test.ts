@@ -10,3 +10,10 @@ test("the advice for a rolled-back shard is to recover it, because its nodes alr
   assert.deepEqual([finding?.message, others], ["Shard 1 has lost committed writes", []]);
   assert.match(finding?.remedy ?? "", /recover the shard/);
 });
+
+test("the losses of a recovery are a warning that names their ranges", () => {
+  const losses = [{ start: { key: "a" }, end: null, lost: "recentWrites" }] as const;
+  const [finding] = findShardProblems({ ...shardsOf({}), losses });
+  assert.equal(finding?.severity, "warning");
+  assert.equal(finding.impact, '"a" to end may have lost its latest writes.');
+});

@@ -1,5 +1,11 @@
 /** Health rules for a sharded store, and descriptions of its ranges and moves. */
-import type { JsonKey, KeyBounds, MoveStatus, ShardsResponse } from "@kvcluster/protocol";
+import type {
+  JsonKey,
+  KeyBounds,
+  MoveStatus,
+  RangeLoss,
+  ShardsResponse,
+} from "@kvcluster/protocol";
 import { formatBytes } from "./bytes.ts";
 import type { Finding } from "./finding.ts";
 
@@ -36,7 +42,35 @@ export function describeHotspot({ key, shard }: ShardsResponse["hotspots"][numbe
   return `The key ${quote(key)} overloads shard ${shard}`;
 }
 
-export function findShardProblems({ shards, move, hotspots }: ShardsResponse): readonly Finding[] {
+const LOSSES = {
+  recentWrites: "may have lost its latest writes",
+  someKeys: "has only a partial copy of its keys",
+  allKeys: "has lost all its keys",
+} as const;
+
+export function describeLoss(loss: RangeLoss): string {
+  return `${describeRange(loss)} ${LOSSES[loss.lost]}`;
+}
+
+function findLosses(losses: readonly RangeLoss[]): readonly Finding[] {
+  if (losses.length === 0) return [];
+  return [
+    {
+      severity: "warning",
+      message: "A recovery may have lost writes, and kept only a part of some transactions",
+      impact: `${losses.map(describeLoss).join("; ")}.`,
+      remedy: "Check these keys against those that are written with them. Then clear this list.",
+      command: "kv shards clear-losses",
+    },
+  ];
+}
+
+export function findShardProblems({
+  shards,
+  move,
+  hotspots,
+  losses,
+}: ShardsResponse): readonly Finding[] {
   const down = shards.filter(({ available }) => !available);
   const outages = down.map(({ number, members, rolledBack = false }): Finding => {
     const impacts = [
@@ -66,5 +100,5 @@ export function findShardProblems({ shards, move, hotspots }: ShardsResponse): r
       runbook: "KVClusterHotKey",
     }),
   );
-  return [...outages, ...imbalances];
+  return [...outages, ...findLosses(losses), ...imbalances];
 }

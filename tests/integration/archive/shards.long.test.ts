@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { findStoreBackupProblems } from "@kvcluster/client/health";
 import type { ArchivedChange, RestorePlan } from "@kvcluster/protocol";
 import { programOf } from "../../program.test-kit.ts";
 import { eventually, WAIT_MS } from "../harness/polling.test-kit.ts";
@@ -158,5 +159,37 @@ scenario(
     await Promise.all(standbys.map((standby) => standby.promote(plan)));
     await startsWith(next, { ...contentsAfter(writes), "c/last": "" });
     for (const key of ["a/", "b/", "c/", "m/"]) await next.client().put(key, "");
+  },
+);
+
+scenario(
+  "while an idle shard is down, the status has the store's point, and a standby takes over with the later writes",
+  async (archive) => {
+    const [store, next] = [await startStore(archive), await createStore(archive)];
+    for (const shard of next.shards) await shard.addProcess();
+    await loseAll(...next.nodes, ...store.nodes.slice(2));
+    const standbys = next.nodes.map((node) => archive.follow(node, ...membersOf(next)));
+    await store.via(0).put("a/late", "");
+    const { revision } = await store.via(0).put("b/late", "");
+    await eventually("the status names the shard that holds the store back", async () => {
+      const status = await store.via(1).admin.backupStatus();
+      const [finding] = findStoreBackupProblems(status, Date.now());
+      return (
+        status.shards.every((one) => one.isUnreachable || one.archivedRevision >= revision) &&
+        /only up to revision.*Shard 2/.test(`${finding?.message} ${finding?.impact}`)
+      );
+    });
+    const expected = { "a/start": "", "a/late": "", "b/late": "" };
+    assert.deepEqual(await archive.dump(), expected);
+    assert.deepEqual(await archive.dump(revision), expected);
+    assert.partialDeepStrictEqual(await archive.run("test"), { keys: 3 });
+    const follow = () => archive.run<RestorePlan>("plan", "--follow", "--standby", "s");
+    assert.equal((await follow()).promotion, undefined);
+    await archive.run("plan", "--promote", "forced", "--standby", "s");
+    // After its fence, a standby gets the promotion even if it only asks to follow.
+    const plan = await follow();
+    assert.equal(plan.promotion?.fenceError, "");
+    await Promise.all(standbys.map((standby) => standby.promote(plan)));
+    await startsWith(next, expected);
   },
 );

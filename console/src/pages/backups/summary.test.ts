@@ -43,6 +43,7 @@ test("the backups page lists each problem once with the affected shards, the mos
     "bad: Backups need attention",
     "Backups are off (shard 2)",
     "Deletes fail with AccessDenied (shards 0, 1)",
+    "The whole store is archived only up to revision 90000 (2026-01-10T12:00:00.000Z)",
   ]);
 });
 

@@ -1,5 +1,5 @@
 /** Evaluates the state of backups for the backups page. Pure. */
-import type { Finding } from "@kvcluster/client/health";
+import { type Finding, findStoreBackupProblems } from "@kvcluster/client/health";
 import {
   type BackupProblem,
   type BackupStatus,
@@ -129,7 +129,7 @@ export function findBackupProblems(status: BackupStatus, nowMs: number): readonl
   const { shards } = status;
   const isOff = shards.every(({ isEnabled }) => !isEnabled);
   const found = new Map<string, { finding: Finding; numbers: number[] }>();
-  for (const shard of shards) {
+  for (const shard of shards.filter(({ isUnreachable }) => !isUnreachable)) {
     const broken = RULES.slice(isOff ? 1 : 0).filter(({ applies }) => applies(shard, nowMs));
     for (const finding of [...shard.problems.map(findingOf), ...broken]) {
       const numbers = [...(found.get(finding.message)?.numbers ?? []), shard.shard];
@@ -141,6 +141,7 @@ export function findBackupProblems(status: BackupStatus, nowMs: number): readonl
     const where = `${numbers.length === 1 ? "shard" : "shards"} ${numbers.join(", ")}`;
     return { ...finding, message: `${finding.message} (${where})` };
   })
+    .concat(shards.length > 1 ? findStoreBackupProblems(status, nowMs) : [])
     .concat(findingsOfHistory(status, nowMs))
     .sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
 }
@@ -152,7 +153,7 @@ export function summarize(
   if (shards.every(({ isEnabled }) => !isEnabled))
     return { tone: "warn", sentence: "Continuous backups are off" };
   if (worst?.severity === "critical") return { tone: "bad", sentence: "Backups need attention" };
-  if (shards.some(({ isListed }) => !isListed))
+  if (shards.some((one) => !one.isListed && !one.isUnreachable))
     return { tone: "warn", sentence: "The leader hasn’t listed the archive yet" };
   if (shards.some(({ problems }) => problems.some(({ task }) => task === "list")))
     return { tone: "warn", sentence: "The leader can’t check the archive" };
