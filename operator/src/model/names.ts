@@ -69,6 +69,8 @@ export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";
 export const PLAN_ANNOTATION = "kvcluster.io/restore-plan";
 /** Annotation on a standby's KVCluster: `Planned` or `Forced`. `kubectl kv promote` sets it. */
 export const PROMOTE_ANNOTATION = "kvcluster.io/promote";
+/** If "true", a restore or promotion may drop archived writes that can't be restored. */
+export const ACCEPT_LOSS_ANNOTATION = "kvcluster.io/accept-loss";
 /** Annotation on a KVCluster: `true` stops the nodes, whatever `spec.replicas` says. */
 export const HIBERNATE_ANNOTATION = "kvcluster.io/hibernate";
 export const archiveVolumes = {

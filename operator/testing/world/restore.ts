@@ -40,6 +40,8 @@ export class SimRestore {
   /** The restore plan or the backup file that produced the data on the volume. */
   restoredWith: string | undefined;
   readonly #world: Scene;
+  /** The promotion for which a pod has fenced the primary. It does so before it reports. */
+  fence: string | undefined;
   #pod: ToolPod<RestoreOutcome> | null = null;
   #planPod: ToolPod<PlanOutcome> | null = null;
 
@@ -93,6 +95,9 @@ export class SimRestore {
 
   tick(): void {
     const [pod, planPod, { now }] = [this.#pod, this.#planPod, this.#world.kubernetes];
+    const promote = valueIn(planPod?.args ?? [], "--promote");
+    if (this.archive.error === null && (promote === "forced" || this.archive.isDemoted))
+      this.fence ??= promote;
     if (planPod !== null && planPod.outcome.type !== "planned" && now >= planPod.endsAt) {
       planPod.outcome = this.#plan(planPod.args);
     }
@@ -126,7 +131,8 @@ export class SimRestore {
     if (error !== null) return { type: "retrying", why: error };
     if (shards === 0 && args.includes("--allow-empty")) return { type: "planned", result: {} };
     if (shards === 0) return { type: "retrying", why: "ARCHIVE_EMPTY: it has no backup" };
-    const promote = valueIn(args, "--promote");
+    const begun = args.includes("--follow") && args.includes("--standby") ? this.fence : undefined;
+    const promote = valueIn(args, "--promote") ?? begun;
     if (promote === "planned" && !isDemoted) return RUNNING;
     const plan = `${promote ?? valueIn(args, "--to") ?? "latest"} at ${this.#world.kubernetes.now}`;
     const loss = promote === undefined ? {} : { lostSecondsMax: isDemoted ? 0 : 7 };

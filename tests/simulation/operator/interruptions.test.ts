@@ -208,11 +208,33 @@ for (const [mode, ticks] of [
   });
 }
 
+for (const [mode, losesPod] of [
+  ["Planned", false],
+  ["Planned", true],
+  ["Forced", true],
+] as const) {
+  test(`a promotion (${mode}) finishes if it's withdrawn right after its fence${losesPod ? ", and its pod is deleted" : ""}`, async () => {
+    const stage = await promoting(mode);
+    const { parent } = stage;
+    parent.restore.archive.isDemoted = mode === "Planned";
+    parent.restore.tick();
+    const pod = parent.restore.observePlanPod() ?? assert.fail();
+    assert.deepEqual([parent.restore.fence, pod.outcome.type], [mode.toLowerCase(), "running"]);
+    parent.annotate(undefined);
+    if (losesPod) parent.restore.deletePod(pod.uid);
+    await stage.wait(2);
+    assert.equal(parent.cluster.status?.restore?.mode, "Restore");
+    await stage.settle();
+  });
+}
+
 test("a promotion can be withdrawn while it waits for the demotion, or by deleting its pod", async () => {
   for (const mode of ["Planned", "Forced"] as const) {
     const stage = await promoting(mode);
     const { parent } = stage;
     parent.annotate(undefined);
+    // The pod hasn't reached the archive yet.
+    parent.restore.fence = undefined;
     if (mode === "Forced") parent.restore.deletePod(parent.restore.observePlanPod()?.uid ?? "");
     await stage.wait(2);
     assert.match(condition(parent, "Ready"), /^True Standby/);

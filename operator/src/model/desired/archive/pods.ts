@@ -4,6 +4,7 @@ import { RESTORE_TIMEOUT_SECONDS } from "../../api/bootstrap-schema.ts";
 import type { ArchiveLocation, KVCluster } from "../../api/types.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import {
+  ACCEPT_LOSS_ANNOTATION,
   ARCHIVE_LABEL,
   archiveVolumes,
   claimName,
@@ -131,7 +132,7 @@ function pointOf(
 /** Builds the pod that reads the archive and picks one restore point for all shards. */
 export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
   const { cluster } = inputs;
-  const { name, namespace, uid } = cluster.metadata;
+  const { name, namespace, uid, annotations } = cluster.metadata;
   return buildReader(inputs, restore, {
     name: planPodName(name),
     annotations: { [REQUEST_ANNOTATION]: requestOf(cluster, restore) },
@@ -140,7 +141,9 @@ export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): Ku
       ...option("--timeline", restore.timeline),
       ...option("--to", pointOf(cluster, restore)),
       ...option("--promote", restore.promote?.toLowerCase()),
-      ...option("--standby", restore.promote && uid),
+      ...option("--standby", restore.follow ? uid : undefined),
+      ...(restore.follow && restore.promote === undefined ? ["--follow"] : []),
+      ...(annotations?.[ACCEPT_LOSS_ANNOTATION] === "true" ? ["--accept-loss"] : []),
       ...(restore.ifEmpty === "StartBlank"
         ? ["--allow-empty", `--owner=${namespace}/${name}`]
         : []),

@@ -27,10 +27,10 @@ function uploadAlerts(of: Series, title: string): Alert[] {
     {
       name: "KVClusterBackupLagging",
       severity: "warning",
-      expression: `${lag} > 300`,
+      expression: `${of("kvcluster_backup_store_lag_seconds")} > 300 or ${lag} > 300`,
       after: "3m",
       summary: `The latest writes to ${title} aren't backed up.`,
-      description: "A restore would lose the last {{ $value | humanizeDuration }}.",
+      description: "A restore may lose the last {{ $value | humanizeDuration }}.",
     },
     {
       name: "KVClusterBackupLogFilling",

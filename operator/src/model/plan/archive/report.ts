@@ -5,7 +5,7 @@ import type { Observed } from "../../observed.ts";
 import { hasSharding } from "../../store.ts";
 import { storeViewsOf } from "../facts/store-views.ts";
 
-/** Returns the store's backup status, or null unless all shards' leaders have responded. */
+/** Returns the store's backup status, or null if the store hasn't reported it. */
 export function backupReportOf(observed: Observed): BackupStatus | null {
   const { leaderView } = storeViewsOf(observed);
   const responses = observed.nodes.filter((node) => node.type === "responded");

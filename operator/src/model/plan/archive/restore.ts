@@ -25,13 +25,22 @@ import { timelineAdvice } from "./timeline.ts";
 
 /** Errors of the restore tool that retries can't fix until a person intervenes. */
 const LASTING_ERROR =
-  /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
+  /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_INCOMPLETE|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
 
 /** Returns the restore plan in the status, or null if the requested restore has changed. */
 function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
   const recorded = cluster.status?.restore;
   if (recorded?.request !== requestOf(cluster, restore)) return null;
   return recorded.mode === "Follow" && restore.promote !== undefined ? null : recorded;
+}
+
+/**
+ * Whether a standby's plan must leave the status before a pod may fence the primary. If the
+ * promotion is then withdrawn, the standby needs a new plan. The pod that makes it looks for the
+ * fence, and finishes the promotion if it finds one. So a withdrawal never leaves no primary.
+ */
+function mustForgetPlan({ status }: KVCluster, { promote }: ArchiveRestore): boolean {
+  return promote !== undefined && status?.restore?.mode === "Follow" && "plan" in status.restore;
 }
 
 /** Reports whether a store may start empty, because there is no backup to restore. */
@@ -60,12 +69,17 @@ export function restoreStatusOf(
   const { cluster, planPod } = observed;
   const restore = archiveRestoreOf(cluster);
   const recorded = withoutPastDemotion(observed, cluster.status?.restore);
+  if (recorded !== undefined && restore !== null && mustForgetPlan(cluster, restore)) {
+    const { plan: _, ...rest } = recorded;
+    return rest;
+  }
   if (restore === null || state?.work?.isPlanning !== true) return recorded;
   const request = requestOf(cluster, restore);
   if (planPod?.outcome.type !== "planned" || planPod.request !== request) return recorded;
   const { result } = planPod.outcome;
   if (result.plan === undefined) return { mode: "Blank", request };
   const isFinal = !restore.follow || result.lostSecondsMax !== undefined;
+  if (!isFinal && restore.promote !== undefined) return recorded;
   return { ...result, mode: isFinal ? "Restore" : "Follow", request };
 }
 
@@ -135,7 +149,7 @@ function planning({ cluster, planPod }: Observed, restore: ArchiveRestore): Rest
     task,
   });
   const why = `${state.why}${timelineAdvice(restore, state.why)}`;
-  return { ...state, why, work: { isPlanning: true, isFollowing } };
+  return { ...state, why, work: { isPlanning: !mustForgetPlan(cluster, restore), isFollowing } };
 }
 
 function restoring(observed: Observed, { follow }: ArchiveRestore, plan: string): RestoreState {

@@ -3,7 +3,12 @@
  * affects another condition, or changes with each backup upload.
  */
 
-import type { BackupProblem, BackupStatus, RestorablePeriod } from "@kvcluster/protocol";
+import {
+  type BackupProblem,
+  type BackupStatus,
+  describePoint,
+  type RestorablePeriod,
+} from "@kvcluster/protocol";
 import { backupLimits } from "../../api/backup-schema.ts";
 import type { ArchiveStatus, Condition, KVClusterStatus } from "../../api/types.ts";
 import { testAgeDaysMax } from "../../desired/archive/test-schedule.ts";
@@ -51,7 +56,10 @@ export function backupStatusOf(facts: Facts): ArchiveStatus | undefined {
   const keys = new Set(shards.flatMap((shard) => shard.keysNeeded));
   const keysNeeded = [...keys].sort().slice(0, backupLimits.keys);
   if (!shards.every(({ isListed }) => isListed)) {
-    return { timeline, ...parentStatusOf(report), periods: [], ...before, keysNeeded };
+    const known = shards.some((one) => one.isUnreachable) && {
+      periods: periodsOf(report, undefined),
+    };
+    return { timeline, ...parentStatusOf(report), periods: [], ...before, ...known, keysNeeded };
   }
   const fullMs = Math.min(
     ...shards.map(({ fullBackups }) => Math.max(0, ...fullBackups.map(({ timeMs }) => timeMs))),
@@ -180,6 +188,11 @@ function findArchiving(facts: Facts): Finding<ArchivingReason> {
 function findRestorable(facts: Facts): Finding<RestorableReason> {
   const { backup } = facts;
   const failure = quote(facts, "Restorable", ["list", "full", "log"]);
+  const [silent, end] = [backup?.shards.find((one) => one.isUnreachable), backup?.periods.at(-1)];
+  if (silent !== undefined && end !== undefined) {
+    const limit = `all shards are archived only up to ${describePoint(end.to)}`;
+    return { ...notReported(facts), message: `shard ${silent.shard} doesn't respond: ${limit}` };
+  }
   if (backup === null || backup.shards.some(({ isListed }) => !isListed)) {
     return { ...notReported(facts), ...(failure === null ? {} : { message: failure }) };
   }

@@ -2,7 +2,7 @@
 import { type BackupStatus, describeTimeline } from "@kvcluster/protocol";
 import type { ArchiveStatus, RestoreStatus } from "../../api/types.ts";
 import type { ArchiveRestore } from "../../desired/archive/location.ts";
-import { PROMOTE_ANNOTATION } from "../../names.ts";
+import { ACCEPT_LOSS_ANNOTATION, PROMOTE_ANNOTATION } from "../../names.ts";
 import { formatTime } from "../../time.ts";
 
 /** How long a status condition keeps reporting that the backup history has forked. */
@@ -12,6 +12,8 @@ const FIELD = "spec.bootstrap.restore.archive";
 /** Returns advice on which spec fields resolve a timeline error, or "" for other errors. */
 export function timelineAdvice({ follow }: ArchiveRestore, error: string): string {
   if (/TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(error)) return `. The field is ${FIELD}.timeline`;
+  if (/ARCHIVE_INCOMPLETE|ARCHIVE_GAP: the latest/.test(error))
+    return `. To accept that loss, annotate the KVCluster with ${ACCEPT_LOSS_ANNOTATION}=true`;
   if (!/TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(error)) return "";
   return follow
     ? `. To keep following, remove ${FIELD}.promote and the annotation ${PROMOTE_ANNOTATION}`
