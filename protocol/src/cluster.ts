@@ -2,7 +2,6 @@
 import Type from "typebox";
 import { count, flag, integer, nullable, strict } from "./fields.ts";
 import { MEMBER_NAME_PATTERN } from "./limits.ts";
-import { lineageSchema } from "./lineage.ts";
 import { type DocumentOf, jsonObject } from "./schema.ts";
 
 /** A learner replicates the log but doesn't vote (Raft dissertation, §4.2.1). */
@@ -70,6 +69,30 @@ const clusterMember = jsonObject({
     flag("The member responded within the last election timeout. Only in the leader's response"),
   ),
 });
+
+/** One leader's run of entries in a log. It ends where the next epoch starts. */
+export type Epoch = DocumentOf<typeof epochSchema>;
+const epochSchema = jsonObject({
+  term: count("The leader's term"),
+  id: count("A random number that the leader drew"),
+  firstIndex: count("Index of the leader's first entry"),
+  startedAtMs: count("The leader's clock at its election, in ms since 1970"),
+});
+
+/** The committed part of a member's log. */
+export type Lineage = DocumentOf<typeof lineageSchema>;
+const lineageSchema = jsonObject(
+  {
+    index: count("Index of the last entry that the member knows to be committed"),
+    term: count("Term of that entry"),
+    epochs: Type.Array(epochSchema, {
+      description: "The latest epochs up to that entry, oldest first and without gaps",
+    }),
+  },
+  {
+    description: "Which leaders wrote the member's log. It tells two histories of a cluster apart",
+  },
+);
 
 /** Response to `GET /v1/cluster`: how this node sees the cluster. */
 export type ClusterStatus = DocumentOf<typeof clusterStatusSchema>;

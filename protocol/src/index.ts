@@ -107,6 +107,8 @@ export {
   nodeIdentitySchema,
   type TransferBody,
   transferBodySchema,
+  type Epoch,
+  type Lineage,
 } from "./cluster.ts";
 export type { ErrorInfo } from "./errors.ts";
 export {
@@ -155,7 +157,7 @@ export {
   leaseSummarySchema,
 } from "./leases.ts";
 export { defaultLimits, MEMBER_NAME_PATTERN } from "./limits.ts";
-export { containsLineage, type Epoch, type Fork, findFork, type Lineage } from "./lineage.ts";
+export { containsLineage, type Fork, findFork } from "./lineage.ts";
 export {
   type ClusterHistory,
   clusterHistorySchema,

@@ -6,33 +6,7 @@
  * again. So each leader also draws a random ID, as in Couchbase's failover log. Nodes, the operator
  * and `kv check` all compare lineages with {@link findFork}.
  */
-import Type from "typebox";
-import { count } from "./fields.ts";
-import { type DocumentOf, jsonObject } from "./schema.ts";
-
-/** One leader's run of entries in a log. It ends where the next epoch starts. */
-export type Epoch = DocumentOf<typeof epochSchema>;
-const epochSchema = jsonObject({
-  term: count("The leader's term"),
-  id: count("A random number that the leader drew"),
-  firstIndex: count("Index of the leader's first entry"),
-  startedAtMs: count("The leader's clock at its election, in ms since 1970"),
-});
-
-/** The committed part of a member's log. */
-export type Lineage = DocumentOf<typeof lineageSchema>;
-export const lineageSchema = jsonObject(
-  {
-    index: count("Index of the last entry that the member knows to be committed"),
-    term: count("Term of that entry"),
-    epochs: Type.Array(epochSchema, {
-      description: "The latest epochs up to that entry, oldest first and without gaps",
-    }),
-  },
-  {
-    description: "Which leaders wrote the member's log. It tells two histories of a cluster apart",
-  },
-);
+import type { Epoch, Lineage } from "./cluster.ts";
 
 /** Where two histories of one cluster part. */
 export interface Fork {

@@ -7,8 +7,11 @@
  *   node tests/simulation/main.ts --sharded          any of these, with three shards
  *   node tests/simulation/main.ts --archived         any of these, with continuous backups
  *   node tests/simulation/main.ts --branching        any of these, with histories that branch
+ *   node tests/simulation/main.ts --rollback         any of these, with reverted volumes
  */
+
 import { parseArgs } from "node:util";
+import { RollbackSimulation } from "./branching/rollback.test-kit.ts";
 import { BranchingSimulation } from "./branching/simulation.test-kit.ts";
 import { describeFailure, replayCommand, Tally } from "./report.test-kit.ts";
 import { ShardedSimulation } from "./sharding/simulation.test-kit.ts";
@@ -24,6 +27,7 @@ interface Arguments {
   readonly isSharded: boolean;
   readonly isArchived: boolean;
   readonly isBranching: boolean;
+  readonly isRollback: boolean;
   readonly keepGoing: boolean;
   /** Whether to print one line for each seed. */
   readonly verbose: boolean;
@@ -41,6 +45,7 @@ function readArguments(): Arguments {
       sharded: { type: "boolean", default: false },
       archived: { type: "boolean", default: false },
       branching: { type: "boolean", default: false },
+      rollback: { type: "boolean", default: false },
       verbose: { type: "boolean", default: false },
     },
   });
@@ -54,6 +59,7 @@ function readArguments(): Arguments {
     isSharded: values.sharded,
     isArchived: values.archived,
     isBranching: values.branching,
+    isRollback: values.rollback,
     keepGoing: values["keep-going"],
     verbose: values.verbose,
   };
@@ -69,8 +75,9 @@ function describeRun({ seed, steps, simulatedUs, traceHash }: Outcome): string {
 function play(
   system: System,
   seed: number,
-  { isSharded, isArchived, isBranching }: Arguments,
+  { isSharded, isArchived, isBranching, isRollback }: Arguments,
 ): Promise<Outcome> {
+  if (isRollback) return new RollbackSimulation(system, seed).run();
   if (isBranching) return new BranchingSimulation(system, seed).run();
   return new (isSharded ? ShardedSimulation : Simulation)(system, seed, { isArchived }).run();
 }

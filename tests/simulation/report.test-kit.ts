@@ -8,11 +8,17 @@ const EVENTS_SHOWN = 120;
 
 export function replayCommand(
   seed: number,
-  { isSharded, isArchived, isBranching }: Partial<Scenario> & { readonly isSharded: boolean },
+  {
+    isSharded,
+    isArchived,
+    isBranching,
+    isRollback,
+  }: Partial<Scenario> & { readonly isSharded: boolean },
 ): string {
-  const flags = isBranching
-    ? " --branching"
-    : `${isSharded ? " --sharded" : ""}${isArchived ? " --archived" : ""}`;
+  const flags =
+    isBranching || isRollback
+      ? ` --${isRollback ? "rollback" : "branching"}`
+      : `${isSharded ? " --sharded" : ""}${isArchived ? " --archived" : ""}`;
   return `node tests/simulation/main.ts --seed ${seed}${flags}`;
 }
 

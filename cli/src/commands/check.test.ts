@@ -177,3 +177,21 @@ test("a feature version upgrade that waits for members is reported with their na
   const [finding, ...rest] = findingsOf(allOf(healthy, { node: { pendingChanges } }));
   assert.deepEqual([finding?.impact, rest], ["It isn't supported by node-3.", []]);
 });
+
+test("a member whose log contradicts the others' is reported, even before it has stopped", () => {
+  const first = { term: 2, id: 7, firstIndex: 2, startedAtMs: 1 };
+  const reverted = { term: 3, id: 8, firstIndex: 5, startedAtMs: 2 };
+  const reports = allOf(healthy).map(({ response, ...report }, at) => {
+    const { cluster, node } = response ?? assert.fail();
+    const epochs = at === 2 ? [first, reverted] : [first];
+    const lineage = { index: 9, term: epochs.length + 1, epochs };
+    return {
+      ...report,
+      response: { node, cluster: { ...cluster, node: { ...cluster.node, lineage } } },
+    };
+  });
+  assert.deepEqual(
+    findingsOf(reports).map(({ message }) => message),
+    ["node-3 was rolled back"],
+  );
+});

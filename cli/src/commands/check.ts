@@ -10,6 +10,7 @@ import {
   findSecurityProblems,
   findShardProblems,
   operatedBy,
+  rolledBackMember,
   type Severity,
   sortFindings,
 } from "@kvcluster/client/health";
@@ -19,6 +20,7 @@ import type {
   ClusterMember,
   ClusterSecurity,
 } from "@kvcluster/protocol";
+import { findFork } from "@kvcluster/protocol";
 import { createClient, type Session } from "../session.ts";
 import {
   atEach,
@@ -60,17 +62,23 @@ export function leaderResponse(reports: readonly EndpointReport[]): EndpointStat
   return responsesOf(reports).find(({ cluster }) => cluster.node.role === "leader") ?? null;
 }
 
-/** Returns the members still to query: not heard from, and not known to be unreachable. */
-function missingMembers(reports: readonly EndpointReport[]): readonly ClusterMember[] {
+/** Returns the members that haven't responded. */
+function unheardMembers(reports: readonly EndpointReport[]): readonly ClusterMember[] {
   const responses = responsesOf(reports);
   const members = responses.flatMap(({ cluster }) => cluster.members);
-  const isUnreachable = (name: string): boolean =>
-    members.some((member) => member.name === name && member.healthy === false);
   // Behind a load balancer, count a member only if it served both of the status requests.
   const hasResponded = (name: string): boolean =>
     responses.some(({ cluster, node }) => cluster.node.name === name && node.name === name);
   return [...new Map(members.map((member) => [member.name, member])).values()].filter(
-    ({ name }) => !isUnreachable(name) && !hasResponded(name),
+    ({ name }) => !hasResponded(name),
+  );
+}
+
+/** Returns the members that haven't responded, and aren't known to be unreachable. */
+function missingMembers(reports: readonly EndpointReport[]): readonly ClusterMember[] {
+  const members = responsesOf(reports).flatMap(({ cluster }) => cluster.members);
+  return unheardMembers(reports).filter(
+    ({ name }) => !members.some((member) => member.name === name && member.healthy === false),
   );
 }
 
@@ -103,7 +111,8 @@ async function withOtherMembers(
   session: Session,
   given: readonly EndpointReport[],
 ): Promise<readonly EndpointReport[]> {
-  const others = missingMembers(given).map((member) => queryMember(session, member));
+  // A member that its leader doesn't hear from may be serving another history.
+  const others = unheardMembers(given).map((member) => queryMember(session, member));
   return [...given, ...(await Promise.all(others))];
 }
 
@@ -173,6 +182,20 @@ function findMissingDetails({ reports, history, security }: Observations): reado
     }));
 }
 
+/** Finds rolled-back members, also ones that can't reach the members that would prove it to them. */
+function findRollbacks(responses: readonly EndpointStatus[]): readonly Finding[] {
+  const isDisproved = ({ clusterId, node: { lineage } }: EndpointStatus["cluster"]): boolean =>
+    responses.some(({ cluster }) => {
+      const other = cluster.clusterId === clusterId ? cluster.node.lineage : undefined;
+      return lineage && other && findFork(lineage, other)?.rolledBack === "first";
+    });
+  return responses.flatMap(({ node, cluster }) => {
+    const stopped = node.phase === "rolledBack" ? [node.name] : [];
+    const names = isDisproved(cluster) ? [cluster.node.name] : stopped;
+    return names.map((name) => rolledBackMember(name, operatedBy(cluster.members)));
+  });
+}
+
 /** Returns all findings, the most severe first. */
 export function diagnose(observed: Observations): readonly Finding[] {
   const { reports, history, security, rules } = observed;
@@ -182,10 +205,14 @@ export function diagnose(observed: Observations): readonly Finding[] {
   const findings = [...findUnreachableEndpoints(reports), ...findUncheckedMembers(reports)];
   if (best === undefined) return findings;
   const pendingChanges = leader?.node.pendingChanges ?? [];
+  const problems = [
+    ...findRollbacks(responses),
+    ...findClusterProblems({ status: best.cluster, history, pendingChanges }),
+  ];
   return sortFindings([
     ...findings,
     ...findMissingDetails(observed),
-    ...findClusterProblems({ status: best.cluster, history, pendingChanges }),
+    ...new Map(problems.map((one) => [one.message, one])).values(),
     ...findSecurityProblems(security, operatedBy(best.cluster.members)),
     ...findAccessProblems(rules),
   ]);

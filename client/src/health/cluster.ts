@@ -32,6 +32,7 @@ export interface ClusterObservation {
 export type MemberState =
   | "Unreachable"
   | "Corrupt"
+  | "Rolled back"
   | "Starting"
   | "Draining"
   | "Disk almost full"
@@ -104,8 +105,10 @@ export function memberHealth(observed: ClusterObservation): readonly MemberHealt
     const role = isLeader ? "Leader" : member.role === "voter" ? "Follower" : "Learner";
     const { phase, series, volume = null } = history.members.find((one) => one.name === name) ?? {};
     const volumeUsed = volume === null ? null : 1 - volume.freeBytes / volume.sizeBytes;
-    if (!isReachable(member, history)) {
-      return { name, role, state: "Unreachable", lag: null, syncMs: null, volumeUsed };
+    // A rolled-back member ignores its leader, which therefore reports it as unreachable.
+    if (phase === "rolledBack" || !isReachable(member, history)) {
+      const state = phase === "rolledBack" ? "Rolled back" : "Unreachable";
+      return { name, role, state, lag: null, syncMs: null, volumeUsed };
     }
     const lag = isLeader ? null : lagOf(member, observed);
     const measured = { lag, syncMs: recentMedian(series?.stats.syncP99Ms), volumeUsed };
@@ -141,12 +144,28 @@ function unreachable(name: string, { operated, spareVoters }: Context): Finding 
   };
 }
 
+/** Describes a member whose history lacks committed writes. */
+export function rolledBackMember(name: string, operated: Operated | null): Finding {
+  return {
+    severity: "critical",
+    message: `${name} was rolled back`,
+    impact: "It has lost committed writes, and may have the only copy of those it accepted since.",
+    remedy:
+      "Put its latest disk back. Otherwise replace it if the other members serve, or else " +
+      "recover the cluster.",
+    command: logsCommand(operated, name),
+    runbook: "KVClusterMemberRolledBack",
+  };
+}
+
 function findingFor(member: MemberHealth, state: MemberState, context: Context): Finding | null {
   const { name, lag, syncMs, volumeUsed } = member;
   const { operated } = context;
   switch (state) {
     case "Unreachable":
       return unreachable(name, context);
+    case "Rolled back":
+      return rolledBackMember(name, operated);
     case "Corrupt":
       return {
         severity: "critical",
@@ -194,7 +213,7 @@ function findingFor(member: MemberHealth, state: MemberState, context: Context):
 }
 
 function findMemberProblems(member: MemberHealth, context: Context): readonly Finding[] {
-  const isDown = member.state === "Unreachable" || member.state === "Corrupt";
+  const isDown = ["Unreachable", "Corrupt", "Rolled back"].includes(member.state);
   const states = isDown ? [member.state] : exceededLimits(member);
   return states.flatMap((state) => findingFor(member, state, context) ?? []);
 }
@@ -241,7 +260,9 @@ export function findClusterProblems(observed: ClusterObservation): readonly Find
   const { status, pendingChanges = [] } = observed;
   const members = memberHealth(observed);
   const voters = members.filter(({ role }) => role !== "Learner");
-  const down = voters.filter(({ state }) => state === "Unreachable").length;
+  const down = voters.filter(
+    ({ state }) => state === "Unreachable" || state === "Rolled back",
+  ).length;
   const operated = operatedBy(status.members);
   const spareVoters = Math.ceil(voters.length / 2) - 1 - down;
   const findings: Finding[] = [];

@@ -12,6 +12,7 @@ export {
   type MemberHealth,
   type MemberState,
   memberHealth,
+  rolledBackMember,
   SYNC_P99_MS_MAX,
   VOLUME_USED_MAX,
 } from "./cluster.ts";

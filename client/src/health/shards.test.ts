@@ -10,3 +10,20 @@ test("the advice for a rolled-back shard is to recover it, because its nodes alr
   assert.deepEqual([finding?.message, others], ["Shard 1 has lost committed writes", []]);
   assert.match(finding?.remedy ?? "", /recover the shard/);
 });
+
+test("keys without a shard, or with two, are reported", () => {
+  const status = { ...shardsOf({}), move: null };
+  const [range = assert.fail()] = status.ranges;
+  const problemsOf = (...bounds: readonly (readonly [string, string | null])[]) => {
+    const ranges = bounds.map(([key, end]) => {
+      return { ...range, start: { key }, end: end === null ? null : { key: end } };
+    });
+    return findShardProblems({ ...status, ranges })
+      .map(({ message }) => message)
+      .join();
+  };
+  assert.equal(problemsOf(["", "m"], ["m", null]), "");
+  assert.match(problemsOf(["", "m"], ["p", null]), /between "m" and "p"/);
+  assert.match(problemsOf(["", "p"], ["m", null]), /between "p" and "m"/);
+  assert.match(problemsOf(["a", "m"]), /between "" and "a".*between "m" and the end/);
+});

@@ -36,7 +36,24 @@ export function describeHotspot({ key, shard }: ShardsResponse["hotspots"][numbe
   return `The key ${quote(key)} overloads shard ${shard}`;
 }
 
-export function findShardProblems({ shards, move, hotspots }: ShardsResponse): readonly Finding[] {
+/** Checks that each key has one owner. Ranges can be compared only while all are known and at rest. */
+function findOwnerProblems({ shards, ranges, move }: ShardsResponse): readonly Finding[] {
+  if (move !== null || shards.some(({ available }) => !available)) return [];
+  const ends = [{ key: "" }, ...ranges.map(({ end }) => end)];
+  return ends.flatMap((end, at): readonly Finding[] => {
+    const start = ranges[at]?.start ?? null;
+    const [before, after] = [end, start].map((one) => (one === null ? "the end" : quote(one)));
+    if (before === after) return [];
+    const message = `The keys between ${before} and ${after} don't have exactly one shard`;
+    const impact =
+      "The shards' data is from different moments. Those keys are missing or outdated.";
+    const remedy = "Put back the latest disks of all shards, or restore a backup.";
+    return [{ severity: "critical", message, impact, remedy }];
+  });
+}
+
+export function findShardProblems(status: ShardsResponse): readonly Finding[] {
+  const { shards, move, hotspots } = status;
   const down = shards.filter(({ available }) => !available);
   const outages = down.map(({ number, members, rolledBack = false }): Finding => {
     const impacts = [
@@ -66,5 +83,5 @@ export function findShardProblems({ shards, move, hotspots }: ShardsResponse): r
       runbook: "KVClusterHotKey",
     }),
   );
-  return [...outages, ...imbalances];
+  return [...outages, ...findOwnerProblems(status), ...imbalances];
 }

@@ -29,7 +29,7 @@ function decideLeader(tail: Partial<Tail>, change: Partial<ArchiveState & Leader
   const position = { archive, appliedIndex: 20, revision: 20, isDemoted: false, nowMs: NOW_MS };
   return decide(
     { ...empty, isFenced: false, isBranchFenced: false, hasUnknownFence: false, ...tail },
-    { type: "leader", ...position, ...change },
+    { type: "leader", hasMatched: false, ...position, ...change },
   );
 }
 
@@ -80,14 +80,17 @@ test("a leader continues an archive that is a prefix of its log", () => {
     assert.deepEqual(decideLeader(tail), { type: "continue", revisionMin: 0 });
 });
 
-test("a leader starts a new history in the archive if the archived log differs from its own, even if its own is longer", () => {
+test("a cluster that starts without the archived log stops, and one that a copy joins later branches", () => {
   for (const tail of [
     { lastSegment: segmentOf(1, 11) },
     { lastSegment: { ...segmentOf(11, 12), writer: "2.y" } },
     { markers: [claim("2.y")] },
     { lastIndex: 21 },
-  ])
-    assert.partialDeepStrictEqual(decideLeader(tail), { type: "branch", firstRevision: CLOCK });
+  ]) {
+    assert.equal(decideLeader(tail).type, "stop");
+    const running = decideLeader(tail, { hasMatched: true });
+    assert.partialDeepStrictEqual(running, { type: "branch", firstRevision: CLOCK });
+  }
 });
 
 test("an outdated copy of a demoted or replaced primary becomes read-only, and starts no new history in the archive", () => {
@@ -225,8 +228,8 @@ test("a standby's planned promotion fails if the demoted primary has since start
 
 test("a quorum recovery uses the archive if the archived log is ahead of the surviving member's log", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 12, { term: 2 });
-  const recover = async (lastTerm: number, lastIndex: number) => {
-    const survivor = { clusterId: "a", timeline: "a", lastTerm, lastIndex, revision: 1 };
+  const recover = async (lastTerm: number, lastIndex: number, revision = 12) => {
+    const survivor = { clusterId: "a", timeline: "a", lastTerm, lastIndex, revision };
     const history = await new Timelines(archive.store).readAll();
     const { type, catalog } = decide(history, { type: "recovery", ...survivor, nowMs: NOW_MS });
     return `${type} ${catalog?.directory}`;
@@ -235,6 +238,7 @@ test("a quorum recovery uses the archive if the archived log is ahead of the sur
   assert.equal(await recover(1, 99), "branch a");
   assert.equal(await recover(2, 12), "continue a");
   assert.equal(await recover(3, 11), "continue a");
+  assert.equal(await recover(3, 11, 9), "branch a", "it was elected after a rollback");
   begin(archive.store, ["b", 20], { parent: "a", origin: "branch" }).log(30, 30, { term: 3 });
   assert.equal(await recover(2, 12), "branch b");
 });

@@ -2,7 +2,7 @@
  * Decides what an archive's history is, and what follows from it for a leader, a restore, a
  * promotion or a recovery. Nothing else draws such conclusions. Pure, and it needs only names.
  *
- * - A timeline has one history. A cluster whose log doesn't contain the timeline's end branches.
+ * - A timeline has one history. A cluster that starts without the timeline's end stops.
  * - A timeline that a standby has taken over stays read-only, and has no second successor.
  * - A new timeline begins above every archived revision, because revisions are fencing tokens.
  *
@@ -63,6 +63,8 @@ export interface LeaderPosition {
   readonly appliedIndex: number;
   readonly revision: number;
   readonly isDemoted: boolean;
+  /** Whether this process has found the archive to be its own before, so that it has lost nothing. */
+  readonly hasMatched: boolean;
   readonly nowMs: number;
 }
 
@@ -106,7 +108,10 @@ export interface Rejection {
 export type LeaderDecision =
   /** Keep using the same backup history, after raising the store's revision to `revisionMin`. */
   | { readonly type: "continue"; readonly revisionMin: number }
+  /** A copy has joined the timeline while this cluster was running. It must not stop this one. */
   | { readonly type: "branch"; readonly firstRevision: number; readonly reason: string }
+  /** The cluster has lost writes that the archive has, and must be recovered. */
+  | { readonly type: "stop"; readonly reason: string }
   | { readonly type: "demote"; readonly isReplaced: boolean }
   | Rejection;
 
@@ -187,6 +192,7 @@ function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
   if (archive.isReplaced) throw takenOver("this cluster's timeline", `Also, ${reason}`);
   if ((lastSegment?.demotedAt ?? 0) > 0)
     return demoteUntilForced(position, `${reason}, and it ends with a demotion`);
+  if (!position.hasMatched) return { type: "stop", reason };
   const seen = [...firsts, revision, lastSegment?.revision ?? 0];
   return { type: "branch", firstRevision: revisionAbove(seen, nowMs), reason };
 }
@@ -396,9 +402,8 @@ function decideRecovery(history: History, position: RecoveryPosition): RecoveryD
   const term = end?.term ?? lastTerm;
   // Use the archive if its log is more up to date than the member's, as in Raft §5.4.1.
   const isAhead = term === lastTerm ? chain.last > lastIndex : term > lastTerm;
-  // A rolled-back shard elects leaders in new terms, but shard 0 gives it no revisions.
-  const isHome = history.some(({ home }) => home === catalog);
-  const isRolledBack = !isHome && (end?.revision ?? 0) > revision;
+  // A rolled-back cluster elects leaders in new terms before it stops.
+  const isRolledBack = (end?.revision ?? 0) > revision;
   return { type: isAhead || isRolledBack ? "branch" : "continue", catalog, firstRevision };
 }
 

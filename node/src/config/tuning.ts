@@ -141,7 +141,7 @@ const rules = {
     healthCheckMs: fixed(500, "raft.heartbeatIntervalMs"),
     /** How long the health check may fail before the node reports that it isn't ready. */
     healthTimeoutMs: fixed(2000, "raft.electionTimeoutMs"),
-    /** How long the leader's disk may stall before it transfers leadership. */
+    /** How long a hung disk or a broken link may block the leader before it hands over. */
     diskStallMs: fixed(5000, "raft.electionTimeoutMs"),
   },
   log: {

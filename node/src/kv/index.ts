@@ -179,6 +179,7 @@ export {
   toInterval,
 } from "./shard/intervals.ts";
 export {
+  absentSince,
   appliedBy,
   KEY_ORDER_SUB,
   lateFinish,

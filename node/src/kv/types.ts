@@ -217,6 +217,8 @@ export interface ClusterSettings {
   readonly sharding?: ShardState;
   /** The state that orders the shards' changes. Routers don't get it, as it changes often. */
   readonly ledger?: Ledger;
+  /** On shard 0, the shards that it has started without. From feature version 2 on. */
+  readonly absences?: readonly Absence[];
   /** The state of continuous backups. Absent if the store was never archived. */
   readonly archive?: ArchiveState;
   /** The revision at which the store became read-only. Absent while it accepts writes. */
@@ -725,6 +727,13 @@ export interface Progress {
   readonly applied: number;
 }
 
+/** A shard that has received nothing from shard 0 since a revision, so it can't have a later one. */
+export interface Absence {
+  readonly shard: number;
+  readonly clusterId: string;
+  readonly revision: number;
+}
+
 /** What a leader must know about a prepared part, without reading its row. */
 export interface PartSummary {
   readonly id: number;
@@ -853,6 +862,8 @@ export interface Reservation {
 export type SequencerStep =
   /** Takes `count` revisions, and results in the last of them. */
   | ({ readonly type: "reserve" } & Reservation)
+  /** Records that a shard is absent. Its next reservation ends that. */
+  | { readonly type: "absent"; readonly shard: number }
   /** Records how far a shard has applied, and deletes decisions up to there. */
   | {
       readonly type: "confirm";

@@ -245,6 +245,11 @@ const healthMetrics: readonly PulledMetric[] = [
     "1 if this node has diverged or its data is corrupt. It rejects all requests.",
     ({ replica, phase }) => flag(phase === "corrupt" || replica?.corrupt === true),
   ),
+  boolean(
+    "kvcluster_rolled_back",
+    "1 if this node has proof that it has lost committed writes. It rejects all requests.",
+    ({ phase }) => flag(phase === "rolledBack"),
+  ),
   items(
     "kvcluster_corruption_checks_undecided_total",
     "Corruption checks in which hashes differed and the leader couldn't find the correct one.",

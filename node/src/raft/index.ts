@@ -28,7 +28,7 @@ export {
 } from "./confchange/codec.ts";
 export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
 export type { TermRun } from "./log/term-runs.ts";
-export { whyImpossible } from "./message-checks.ts";
+export { isFromLeader, whyImpossible } from "./message-checks.ts";
 export type { AppendEntries, AppendEntriesResponse, Message } from "./messages.ts";
 export { createRaft, type Raft } from "./raft.ts";
 export type {

@@ -93,7 +93,6 @@ test("messages that no correct member could send are detected before they reach 
   const lies: readonly Message[] = [
     { ...response, matchIndex: beyond },
     { ...beat, leaderCommit: at(0) },
-    { ...beat, term: later, leaderCommit: beyond },
     { ...beat, term: inTerm(LAST_TERM), leaderCommit: at(0) },
   ];
   for (const lie of lies) assert.notEqual(whyImpossible(status, lie), null, JSON.stringify(lie));
@@ -101,6 +100,8 @@ test("messages that no correct member could send are detected before they reach 
     { ...response, matchIndex: lastIndex },
     { ...response, success: false, matchIndex: at(0) },
     { ...beat, term: later, leaderCommit: lastIndex },
+    // The receiver may have lost acknowledged entries with its disk.
+    { ...beat, term: later, leaderCommit: beyond },
     { ...beat, term: inTerm(term - 1), leaderCommit: beyond },
   ];
   for (const message of possible) assert.equal(whyImpossible(status, message), null);

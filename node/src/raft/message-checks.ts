@@ -40,9 +40,6 @@ export function whyImpossible(
   if (!isPlausibleTerm(term, message.term)) {
     return `term ${message.term} is too far ahead of term ${term}`;
   }
-  if (message.type === "heartbeat" && message.term >= term && message.leaderCommit > lastIndex) {
-    return `commit index ${message.leaderCommit}, but the log ends at ${lastIndex}`;
-  }
   if (role !== "leader" || message.term !== term) return null;
   if (isFromLeader(message)) return `node ${message.from} claims to lead term ${term}, too`;
   const isAcknowledgement = message.type === "appendEntriesResponse" && message.success;
@@ -107,7 +104,8 @@ function admitLater(node: NodeState, message: Message): boolean {
   return true;
 }
 
-function isFromLeader(message: Message): boolean {
+/** Reports whether a message is one that makes its receiver follow the sender. */
+export function isFromLeader(message: Message): boolean {
   switch (message.type) {
     case "appendEntries":
     case "heartbeat":

@@ -46,7 +46,10 @@ export interface AppendEntries extends MessageBase {
 export interface AppendEntriesResponse extends MessageBase {
   readonly type: "appendEntriesResponse";
   readonly success: boolean;
-  /** On success, the highest durable index that matches the leader's log. Otherwise 0. */
+  /**
+   * On success, the highest durable index that matches the leader's log. On rejection, an index that
+   * the follower has acknowledged and then lost, as with an older disk, or else 0.
+   */
   readonly matchIndex: LogIndex;
   /** On rejection, the `prevLogIndex` that didn't match. It identifies stale rejections. */
   readonly rejectedIndex: LogIndex;

@@ -79,6 +79,8 @@ export interface NodeState {
   isBarredFromLeading: boolean;
   /** False once the connection to the leader has broken. This node may then grant votes again. */
   isLeaderReachable: boolean;
+  /** An index that this node has acknowledged to its leader, according to the last heartbeat. */
+  acknowledgedIndex: LogIndex;
   /** Number of clock ticks since the Raft core started. */
   ticks: number;
   /** Number of `step` calls since the Raft core started. */

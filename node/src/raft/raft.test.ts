@@ -111,7 +111,7 @@ test("a conflicting append never replaces a committed entry", () => {
   );
 });
 
-test("inputs that only data loss or a bug can cause fail an assertion", () => {
+test("a follower that lacks entries which it has acknowledged reports that to its leader", () => {
   const heartbeat = {
     type: "heartbeat",
     from: toNodeId(2),
@@ -119,7 +119,12 @@ test("inputs that only data loss or a bug can cause fail an assertion", () => {
     readSequence: 0,
   } as const;
   const beyond = { ...heartbeat, term: inTerm(1), leaderCommit: at(9) };
-  assert.throws(() => loneMember().step([received(beyond)]), InvariantViolation);
+  const { messages, commitIndex } = loneMember().step([received(beyond)]);
+  assert.partialDeepStrictEqual(messages[0], { success: false, matchIndex: 9, conflictIndex: 3 });
+  assert.equal(commitIndex, loneMember().status().commitIndex);
+});
+
+test("inputs that only data loss or a bug can cause fail an assertion", () => {
   const gap = append(1, [3, 1], { entries: [entry(4, 1), entry(6, 1)] });
   assert.throws(() => loneMember().step([received(gap)]), InvariantViolation);
   const leader = loneLeader();

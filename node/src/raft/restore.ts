@@ -7,7 +7,7 @@ import { ConfigurationHistory } from "./confchange/history.ts";
 import { RaftLog } from "./log/log.ts";
 import type { NodeState } from "./node-state.ts";
 import { Outbox } from "./outbox.ts";
-import { higherIndex } from "./types.ts";
+import { higherIndex, toLogIndex } from "./types.ts";
 
 /**
  * Upper bound on the first ID of a follower's ReadIndex requests. The ID is random, so that a late
@@ -38,6 +38,7 @@ export function restoreNode(
     leader: null,
     isBarredFromLeading: false,
     isLeaderReachable: true,
+    acknowledgedIndex: toLogIndex(0),
     ticks: 0,
     steps: 0,
     electionElapsedTicks: 0,

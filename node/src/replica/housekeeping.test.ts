@@ -72,6 +72,7 @@ function createBench(historyKeptMs = 0) {
         world.endProposal = (ok) => (ok ? resolve(null) : reject(new Error("no leader")));
       });
     },
+    betterConnected: () => [],
     handOver: () => {
       world.handOvers += 1;
       return Promise.resolve();

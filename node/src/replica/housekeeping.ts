@@ -1,9 +1,9 @@
 /**
  * A node's periodic background work. At each tick it trims the log. The leader also checks the
- * replicas for corruption, compacts the history, and transfers leadership if its disk stalls.
+ * replicas for corruption, compacts the history, and hands over if it can't do its work.
  */
 import { type Command, toRevision } from "../kv/index.ts";
-import type { LogIndex, NodeId, Term } from "../raft/index.ts";
+import type { LogIndex, NodeId, Progress, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckOptions } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
 import { RevisionTimes } from "./revision-times.ts";
@@ -38,7 +38,10 @@ export interface HousekeepingOptions extends HashCheckOptions {
   /** Reports whether storage is installing a snapshot, which may replace the Raft log. */
   isInstalling(): boolean;
   compacted(at: { readonly index: LogIndex; readonly term: Term }): void;
-  handOver(): Promise<unknown>;
+  /** See `OtherShards.betterConnected`. */
+  betterConnected(): readonly string[];
+  /** Transfers leadership. @param target null for the most caught-up voter */
+  handOver(target: NodeId | null): Promise<unknown>;
 }
 
 /** How often the history's size is checked. Large values can fill a disk within a minute. */
@@ -88,6 +91,8 @@ export class Housekeeping {
   readonly #catchingUp: CatchingUp;
   readonly #revisionTimes: RevisionTimes;
   #trimming = false;
+  /** Since when a follower has been better connected than this leader, or null if none is. */
+  #cutOffSinceMs: number | null = null;
   /** The oldest revision whose history storage must keep. Null before the first tick. */
   #retainedRevision: number | null = null;
   /** A compaction whose old revisions stay on disk until a grace period for readers ends. */
@@ -128,11 +133,14 @@ export class Housekeeping {
     this.hashCheck.tick();
     const nowMs = this.#options.monotonicMs();
     this.#revisionTimes.record(nowMs, this.#options.state().revision);
-    if (this.#options.status().role !== "leader") return;
+    if (this.#options.status().role !== "leader") {
+      this.#cutOffSinceMs = null;
+      return;
+    }
     if (this.#hashCheckChore.isDue(nowMs)) this.#checkHash(nowMs);
     if (this.#historyCheck.isDue(nowMs)) this.#compactHistory(nowMs);
     if (this.#historySizeCheck.isDue(nowMs)) this.#shrinkHistory(nowMs);
-    if (this.#handOver.isDue(nowMs)) this.#transferIfDiskStalls(nowMs);
+    this.#handOverIfBlocked(nowMs);
   }
 
   #trim(): void {
@@ -212,9 +220,27 @@ export class Housekeeping {
     this.#historySizeCheck.begin(nowMs, this.#options.propose(command));
   }
 
-  /** Transfers leadership if the disk stalls, since a leader that can't write delays everyone. */
-  #transferIfDiskStalls(nowMs: number): void {
-    if (this.#options.stalledMs() < this.#limits.diskStallMs) return;
-    this.#handOver.begin(nowMs, this.#options.handOver());
+  /**
+   * Transfers leadership if this leader has been unable to do its work for too long: its disk hangs,
+   * or it can't reach shards that a follower reaches. Heartbeats show neither to the followers.
+   */
+  #handOverIfBlocked(nowMs: number): void {
+    const successor = this.#betterConnectedVoter();
+    this.#cutOffSinceMs = successor === null ? null : (this.#cutOffSinceMs ?? nowMs);
+    const blockedMs = Math.max(this.#options.stalledMs(), nowMs - (this.#cutOffSinceMs ?? nowMs));
+    if (blockedMs < this.#limits.diskStallMs || !this.#handOver.isDue(nowMs)) return;
+    this.#handOver.begin(nowMs, this.#options.handOver(successor));
+  }
+
+  /** Picks the most caught-up of the live voters that are better connected than this leader. */
+  #betterConnectedVoter(): NodeId | null {
+    const { configuration, progress } = this.#options.status();
+    let best: Progress | null = null;
+    for (const name of this.#options.betterConnected()) {
+      const voter = configuration.members.find((one) => one.name === name && one.role === "voter");
+      const peer = progress.find(({ id, recentActive }) => id === voter?.id && recentActive);
+      if (peer !== undefined && peer.matchIndex > (best?.matchIndex ?? 0)) best = peer;
+    }
+    return best?.id ?? null;
   }
 }

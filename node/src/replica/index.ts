@@ -15,6 +15,7 @@ export type {
   WriteGuard,
 } from "./api.ts";
 export { type LateOutcome, lateOutcomeOf, ReplicaError, unknownOutcome } from "./api.ts";
+export { EPOCHS_MAX } from "./checks/epochs.ts";
 export { announcementOf } from "./cluster-settings/agreement.ts";
 export type {
   Consistency,
@@ -44,6 +45,9 @@ export type {
   IncomingSnapshot,
   LeaseChange,
   LeaseQuery,
+  LineageRecord,
+  LineageReport,
+  LinkedEpoch,
   MemberAnnouncement,
   OtherShards,
   PeerMessage,
@@ -52,6 +56,7 @@ export type {
   PrefixUsage,
   ProposalResult,
   Recovered,
+  Rollback,
   Runtime,
   SealingKeys,
   SnapshotPurpose,

@@ -1,6 +1,6 @@
 /**
  * Tracks whether this member may serve requests, and whether it's ready. It rejects requests once
- * it's shutting down, was removed, or its data differs from the other replicas'.
+ * it's shutting down, was removed or rolled back, or its data differs from the other replicas'.
  */
 import type { NodeId, RaftStatus } from "../raft/index.ts";
 import { ReplicaError } from "./api.ts";
@@ -11,6 +11,8 @@ export interface ReadinessFacts {
   readonly nowMs: number;
   readonly raft: RaftStatus;
   readonly appliedIndex: number;
+  /** Describes the peers that have another history, if there are any. */
+  readonly forked?: string;
 }
 
 export class MemberState {
@@ -18,6 +20,7 @@ export class MemberState {
   readonly #health: Health;
   #removed = false;
   #divergence: Divergence | null = null;
+  #rollback: string | null = null;
   /** The monotonic time, in ms, until which the node is drained and reports not ready. */
   #drainsUntilMs = Number.NEGATIVE_INFINITY;
   #stopped = false;
@@ -33,6 +36,10 @@ export class MemberState {
   get corrupt(): boolean {
     return this.#divergence !== null;
   }
+  /** Why this member was found rolled back, and what to do about it. Null if it wasn't. */
+  get rollback(): string | null {
+    return this.#rollback;
+  }
 
   /** Fails readiness until `untilMs`. A shorter drain never cuts a longer one short. */
   drain(untilMs: number): void {
@@ -44,6 +51,13 @@ export class MemberState {
   /** Records that a corruption check found this replica diverged. It never serves again. */
   diverge(divergence: Divergence): void {
     this.#divergence ??= divergence;
+  }
+  /** Records that this member's history lacks committed writes. @returns the message for users */
+  rollBack(reason: string): string {
+    this.#rollback ??=
+      `this member was rolled back, and has lost committed writes: ${reason}. Put its latest ` +
+      "disk back. Otherwise replace it if the other members serve, or else recover the cluster";
+    return this.#rollback;
   }
 
   /**
@@ -61,6 +75,7 @@ export class MemberState {
   /** Returns the error with which this member rejects all requests, or null if it serves them. */
   rejection(): ReplicaError | null {
     if (this.#stopped) return new ReplicaError("SHUTTING_DOWN", "the node is shutting down");
+    if (this.#rollback !== null) return new ReplicaError("ROLLED_BACK", this.#rollback);
     if (this.#divergence !== null) {
       const { index } = this.#divergence;
       const detail = `the state of this replica differs from the majority's at entry ${index}`;
@@ -75,6 +90,8 @@ export class MemberState {
   /** Returns why the node isn't ready, or an empty string if it's ready. */
   notReadyReason(facts: ReadinessFacts): string {
     if (facts.nowMs < this.#drainsUntilMs) return "this node is draining";
-    return this.rejection()?.message ?? this.#health.notReadyReason(facts);
+    const unhealthy = this.#health.notReadyReason(facts);
+    const cause = unhealthy && facts.forked ? `; ${facts.forked}` : "";
+    return this.rejection()?.message ?? unhealthy + cause;
   }
 }

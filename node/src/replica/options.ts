@@ -33,7 +33,7 @@ export interface ReplicaOptions {
   readonly hashCheckMs: number;
   /** Highest feature version that this node lets the cluster switch to. 0 means no limit. */
   readonly featureVersionMax?: number;
-  /** The leader transfers leadership if a log write takes longer than this, in ms. */
+  /** The leader transfers leadership if its disk or a shard blocks it for this long, in ms. */
   readonly diskStallMs: number;
   /** Number of revisions to keep. The leader compacts older ones; 0 disables that. */
   readonly historyKeptRevisions: number;

@@ -12,6 +12,7 @@ import {
   whyImpossible,
 } from "../raft/index.ts";
 import type { HashCheck } from "./checks/hash-check.ts";
+import type { LineageCheck } from "./checks/lineage-check.ts";
 import type { SettingsAgreement } from "./cluster-settings/agreement.ts";
 import type { LeaseRequests } from "./leases/requests.ts";
 import type { PeerMessage } from "./ports.ts";
@@ -23,6 +24,7 @@ export interface PeerIntakeOptions {
   readonly admin: AdminRequests;
   readonly leases: LeaseRequests;
   readonly hashCheck: HashCheck;
+  readonly lineage: LineageCheck;
   readonly agreement: SettingsAgreement;
   appliedIndex(): LogIndex;
   status(): RaftStatus;
@@ -51,14 +53,21 @@ export class PeerIntake {
   /** Handles a broken connection to a peer. */
   unreachable(nodeId: NodeId): void {
     this.#options.agreement.forget(nodeId);
+    this.#options.lineage.forget(nodeId);
     this.#options.input({ type: "unreachable", nodeId });
   }
 
   /** Handles a peer's message. @throws DecodeError if it's invalid, which closes the connection */
   receive(from: NodeId, message: PeerMessage): void {
-    const { forwarding, admin, agreement } = this.#options;
+    const { forwarding, admin, agreement, lineage } = this.#options;
+    if (message.type === "lineage") {
+      lineage.receive(from, message);
+      return;
+    }
+    if (lineage.ignores(from)) return;
     const status = this.#options.status();
     if (message.type === "raft") {
+      if (!lineage.admits(message.message)) return;
       const problem = whyImpossible(status, message.message);
       if (problem !== null) throw new DecodeError(problem);
       this.#options.offer(message.message);

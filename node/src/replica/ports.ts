@@ -6,6 +6,7 @@
  * never before the method returns. A failed write or fsync is never reported here. It goes to the
  * supervisor, which crashes the process, because the state of the disk is then unknown.
  */
+import type { Epoch } from "@kvcluster/protocol";
 import type {
   ClusterSettings,
   CommandResult,
@@ -104,6 +105,32 @@ export interface HashComparison {
   /** The correct hash. null: no hash has a majority, so no replica is marked corrupt. */
   readonly majority: number | null;
   readonly members: readonly MemberHash[];
+}
+
+/** A leader's run of entries, with the term of the entry before it. */
+export interface LinkedEpoch extends Epoch {
+  readonly previousTerm: number;
+}
+
+/** The finding that a member's history lacks committed writes. */
+export interface Rollback {
+  /** The proof, for people. */
+  readonly reason: string;
+  /** An epoch from after the rollback, if one is known. Every log with it has the same history. */
+  readonly epochId: number | null;
+}
+
+/** What a member stores about its history. */
+export interface LineageRecord {
+  /** Sorted by term. */
+  readonly epochs: readonly LinkedEpoch[];
+  readonly rollback: Rollback | null;
+}
+
+/** What a member sends about its history. The epochs are those of its log, committed or not. */
+export interface LineageReport extends LineageRecord {
+  readonly commitIndex: number;
+  readonly commitTerm: number;
 }
 
 /** A lease was granted, has expired or was revoked. */
@@ -234,6 +261,8 @@ export interface Storage {
   ): void;
   /** Keeps old versions from this revision on, even if compacted, until it's called again. */
   retainHistory(revision: number): void;
+  /** Replaces the stored lineage. It's durable before any entry that is applied afterwards. */
+  saveLineage(record: LineageRecord): void;
   /** Opens a snapshot. @param purpose by default, a transfer to a peer; a backup omits history */
   openSnapshot(done: (source: SnapshotSource) => void, purpose?: SnapshotPurpose): void;
   /** Starts to receive a snapshot. The live state stays in use until `SnapshotSink.install`. */
@@ -271,6 +300,7 @@ export interface Recovered {
   readonly summary: StateSummary;
   /** A state hash mismatch found before the restart. It stays until the member is replaced. */
   readonly divergence: Divergence | null;
+  readonly lineage: LineageRecord;
 }
 
 /** A proposal that a follower forwards to the leader. */
@@ -323,8 +353,8 @@ export interface LeaseQuery {
 
 /**
  * Messages between members: Raft's own, and others such as forwarded proposals. Each is delivered
- * at most once, and in order within a connection, except that Raft's messages and the leader's
- * clock may overtake. `origin` identifies the process that proposed (`ReplicaOptions.origin`).
+ * at most once, and in order within a connection, except that Raft's messages, lineages and the
+ * leader's clock may overtake. `origin` identifies the process that proposed.
  */
 export type PeerMessage =
   | { readonly type: "raft"; readonly message: Message }
@@ -350,6 +380,12 @@ export type PeerMessage =
   | { readonly type: "hashRequest"; readonly index: LogIndex }
   | { readonly type: "hashReport"; readonly index: LogIndex; readonly report: HashReport }
   | { readonly type: "announcement"; readonly announcement: Announcement }
+  /** The sender's history. A `request` also asks for the receiver's. From feature version 2 on. */
+  | {
+      readonly type: "lineage";
+      readonly kind: "periodic" | "request" | "response";
+      readonly report: LineageReport;
+    }
   | {
       readonly type: "leaseRequest";
       readonly requestId: number;
@@ -454,6 +490,8 @@ export interface ReplicaObserver {
   onRemoved(): void;
   /** Called, at most once, when this replica's state hash differs from the majority's. */
   onDiverged(divergence: Divergence): void;
+  /** Called, at most once, when this replica stops because its history lacks committed writes. */
+  onRolledBack?(message: string): void;
   /** Called on the leader if the members' state hashes differ, or too few have reported one. */
   onHashesDiffer(comparison: HashComparison): void;
   /** Called on the leader when the set of members that block a cluster setting's change differs. */
@@ -493,4 +531,6 @@ export interface OtherShards {
   members(): readonly MemberAnnouncement[];
   /** Reports whether other shards may have values encrypted with this node's older keys. */
   needOlderKeys(): boolean;
+  /** Names the followers in this shard that reach more of the store than this node does. */
+  betterConnected(): readonly string[];
 }

@@ -273,7 +273,8 @@ export class KvNode implements NodeService {
       if (isDraining) return "draining";
       return this.#isStarting ? "starting" : this.#phaseWithoutReplica();
     }
-    const { corrupt, removed } = this.#running.replica.memberState;
+    const { corrupt, removed, rollback } = this.#running.replica.memberState;
+    if (rollback !== null) return "rolledBack";
     if (corrupt) return "corrupt";
     if (removed) return "removed";
     if (this.#shardMismatch !== null) return "starting";
@@ -303,7 +304,9 @@ export class KvNode implements NodeService {
   }
 
   dataError(): string | null {
-    return this.#halted?.reason ?? this.#shardMismatch;
+    return (
+      this.#halted?.reason ?? this.#running?.replica.memberState.rollback ?? this.#shardMismatch
+    );
   }
 
   alarms(): readonly Alarm[] {
@@ -348,6 +351,8 @@ export class KvNode implements NodeService {
       const detail = "a backup of a corrupt replica would be corrupt";
       return Promise.reject(new ReplicaError("CORRUPT", detail));
     }
+    const { rollback } = running.replica.memberState;
+    if (rollback !== null) return Promise.reject(new ReplicaError("ROLLED_BACK", rollback));
     return new Promise((resolve) => running.opened.storage.openSnapshot(resolve, "backup"));
   }
 
@@ -499,6 +504,7 @@ export class KvNode implements NodeService {
         onConfiguration: ({ members }) => log.info({ members }, "configuration changed"),
         onRemoved: () => log.warn({ ...identity }, "removed from the cluster"),
         onDiverged: (divergence) => log.error(...describeDivergence(divergence)),
+        onRolledBack: (message) => log.error(message),
         onHashesDiffer: (comparison) => log.warn(...describeComparison(comparison)),
         onPendingChanges: (pending) => logPending(log, pending),
         onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),

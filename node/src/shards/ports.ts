@@ -72,7 +72,7 @@ export interface RenewalPage {
 /** What ordering a shard's writes needs from its node. */
 export interface ReplicaOptions
   extends Pick<ShardsOptions, "shard" | "clusterId" | "runtime" | "log" | "onLeaseExpired"> {
-  driver(): Pick<ReplicaService, "reader" | "propose" | "readBarrier"> & {
+  driver(): Pick<ReplicaService, "reader" | "propose" | "readBarrier" | "stopRolledBack"> & {
     position(): {
       readonly raft: Pick<ReplicaStatus["raft"], "role" | "term">;
       readonly state: ReplicaStatus["state"];

@@ -13,6 +13,7 @@ import {
   type SnapshotExport,
   STATE_MACHINE_DEFAULTS,
   StateMachine,
+  StorageError,
 } from "../mvcc/index.ts";
 import {
   type LogIndex,
@@ -25,6 +26,7 @@ import type {
   Applied,
   HashReport,
   LeaseChange,
+  LineageRecord,
   Recovered,
   SnapshotPurpose,
   StateSummary,
@@ -37,10 +39,12 @@ import {
   MEMBER_DIRECTORY,
   type MemberRecord,
   readCurrent,
+  readLineage,
   readMember,
   stateName,
   stateNumber,
   writeCurrent,
+  writeLineage,
 } from "./data-dir/member-files.ts";
 import type { Files } from "./files.ts";
 import { entriesIn } from "./log/entry-block.ts";
@@ -146,7 +150,18 @@ export class LogAndState {
     const restore = toRestore(this.#found());
     const { identity } = this.#record;
     const { divergence } = this.#corruption;
-    return { identity, restore, summary: this.#state.summary, divergence };
+    const lineage = readLineage(this.#setup.files, this.#member);
+    return { identity, restore, summary: this.#state.summary, divergence, lineage };
+  }
+
+  /** Stores the lineage, unless the disk is full: it takes a leader to free space. */
+  saveLineage(record: LineageRecord): void {
+    try {
+      writeLineage(this.#setup.files, this.#member, record);
+    } catch (error) {
+      if (!(error instanceof StorageError && error.code === "DISK_FULL")) throw error;
+      this.#setup.onNotice(`couldn't store the lineage: ${error.message}`);
+    }
   }
 
   /** Applies the entries up to `index`, which must already have been appended. */

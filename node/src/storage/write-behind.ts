@@ -273,6 +273,10 @@ export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
     this.#client.readEntries(...request);
   }
 
+  saveLineage(...request: Parameters<Storage["saveLineage"]>): void {
+    this.#client.saveLineage(...request);
+  }
+
   retainHistory(revision: number): void {
     this.#client.retainHistory(revision);
   }

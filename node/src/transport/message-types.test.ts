@@ -17,6 +17,11 @@ const messages: Omit<OneOfEach, "raft"> = {
   forwardRejected: { type: "forwardRejected", origin: 1, term, sequences: [7], reason: REASON },
   leaderClock: { type: "leaderClock", term, leaderMs: 5 },
   hashRequest: { type: "hashRequest", index },
+  lineage: {
+    type: "lineage",
+    kind: "periodic",
+    report: { commitIndex: 1, commitTerm: 1, epochs: [], rollback: null },
+  },
   hashReport: { type: "hashReport", index, report: { hash: 9, isCopy: false } },
   announcement: {
     type: "announcement",

@@ -23,13 +23,13 @@ export interface UrgentLinkOptions extends OutboxOptions {
 }
 
 /**
- * Reports whether a message may overtake queued log entries. True for the leader's clock messages
+ * Reports whether a message may overtake queued log entries. True for the leader's clock, lineages
  * and all Raft messages except AppendEntries. Even an empty AppendEntries must stay in order, or
  * the follower would reject it and the leader would resend everything in flight.
  */
 export function isUrgent(message: PeerMessage): boolean {
   if (message.type === "raft") return message.message.type !== "appendEntries";
-  return message.type === "leaderClock";
+  return message.type === "leaderClock" || message.type === "lineage";
 }
 
 export class UrgentLink {

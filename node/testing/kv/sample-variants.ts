@@ -124,6 +124,7 @@ const shardSteps: readonly ShardStep[] = [
     prepare: { id: 1, snapshot: 2, holdMs: 3, part },
     abort: { id: 1 },
     expire: { watermark: 1 },
+    absent: { shard: 1 },
   }),
   { type: "endGuest", ...hosted, why: "revoked" },
   ...(["fill", "drain", "bytes", "requests"] as const).map(

@@ -96,6 +96,7 @@ export const leaderStatus: ReplicaStatus = {
   notReadyReason: "",
   isRecovering: false,
   logStalledMs: 0,
+  rolledBack: false,
   corrupt: false,
   removed: false,
   pendingChanges: [],
@@ -203,6 +204,8 @@ function makeReplica(status: () => ReplicaStatus): ReplicaService {
     admin: unused,
     status,
     position: status,
+    stopRolledBack: () => undefined,
+    lineage: () => ({ index: 0, term: 0, epochs: [] }),
     storageStats: () => ({ logBytes: 5000, stateBytes: 9000 }),
   };
 }

@@ -234,6 +234,7 @@ export class Follower {
       },
       summary: summaryAt(3),
       divergence: null,
+      lineage: { epochs: [], rollback: null },
     };
   }
 
@@ -259,6 +260,7 @@ export class Follower {
         responses.push(() => done({ summary, proposalResults: [], leases: [], divergence: null }));
       },
       readEntries: () => assert.fail("unexpected read"),
+      saveLineage: () => undefined,
       retainHistory: () => undefined,
       hashAt: () => assert.fail("no hash is asked for"),
       compactLog: () => assert.fail("nothing is trimmed"),

@@ -118,6 +118,15 @@ export class MemoryReplica implements ReplicaService {
 
   touchHistory(): void {}
 
+  stopRolledBack(reason: string): void {
+    this.rejection = new ReplicaError("ROLLED_BACK", reason);
+  }
+
+  lineage(): ReturnType<ReplicaService["lineage"]> {
+    const { appliedIndex: index, appliedTerm: term } = this.store.summary;
+    return { index, term, epochs: [] };
+  }
+
   countUsage(prefixes: readonly Uint8Array[]): void {
     this.store.countUsage(prefixes);
     while (this.store.usage?.isReading) this.store.readUsage();
@@ -174,6 +183,7 @@ export class MemoryReplica implements ReplicaService {
       notReadyReason: this.ready ? "" : "no linearizable read has succeeded yet",
       isRecovering: this.isRecovering,
       logStalledMs: 0,
+      rolledBack: this.rejection?.code === "ROLLED_BACK",
       corrupt: false,
       removed: false,
       pendingChanges: [],

@@ -35,6 +35,13 @@ type Word = string | number;
 /** Settings that make a node trim its log almost as soon as possible. */
 export const SHORT_LOG = { snapshotCatchupEntries: 10, trimEntries: 10 } as const;
 
+/** Runs the backup tool without an archive's flags. @returns the JSON that it prints */
+export async function runTool(...words: readonly string[]): Promise<ReturnType<JSON["parse"]>> {
+  const tool = programOf("node/src/bin/backup-tool.ts");
+  const { stdout } = await promisify(execFile)(process.execPath, [tool, ...words], { env: {} });
+  return JSON.parse(stdout);
+}
+
 export class TestArchive {
   readonly directory: string = mkdtempSync(join(tmpdir(), "kv-archive-"));
   readonly root: string = join(this.directory, "bucket");

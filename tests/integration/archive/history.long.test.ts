@@ -10,6 +10,7 @@ import { lose, rebuild, recover } from "../sharding/recovery.test-kit.ts";
 import {
   archived,
   contentsOf,
+  runTool,
   Site,
   scenario,
   statusWhen,
@@ -44,26 +45,33 @@ async function snapshotDisks(
 }
 
 scenario(
-  "after a disk rollback, a node's backups start a new branch in the archive, unless its cluster was replaced",
+  "after a disk rollback, a node stops until it's recovered, or is read-only if it was replaced",
   async (archive) => {
     const site = await archive.start({
       settings: { backup: { name: "shop", namespace: "team-a" } },
     });
-    const common = await site.save("old");
+    await site.save("old");
     const rollBack = await snapshotDisks(archive, [site.node]);
     const lost = await site.save("order");
     await rollBack();
+    const hasStopped = async () => (await site.cluster.responses(site.node)).phase === "rolledBack";
+    await eventually("it stops", hasStopped);
+    await site.node.terminate();
+    const stopped = join(archive.directory, "stopped");
+    renameSync(site.node.dataDir, stopped);
+    await runTool("restore-snapshot", "--salvage", stopped, "--config", site.node.configFile);
+    await site.restart();
     const next = await site.save("new");
     assert.ok(next > lost, "a revision was used twice");
     await assert.rejects(site.client.get("old", { revision: lost }), {
       code: "REVISION_COMPACTED",
     });
     assert.deepEqual(await archive.dump(lost), { old: "", order: "" });
-    assert.deepEqual(await archive.dump(), { old: "", new: "" });
+    assert.deepEqual(await archive.dump(), { old: "", order: "", new: "" });
     const [first, second] = await archive.list();
     assert.partialDeepStrictEqual(second, {
-      ...{ timeline: (await site.client.admin.backupStatus()).timeline, origin: "branch" },
-      ...{ name: "shop", namespace: "team-a", parent: first?.timeline, parentRevision: common },
+      ...{ timeline: (await site.client.admin.backupStatus()).timeline, origin: "recovery" },
+      ...{ name: "shop", namespace: "team-a", parent: first?.timeline, parentRevision: lost },
     });
 
     await site.node.kill();

@@ -1,24 +1,16 @@
 /** Tests that a salvage compares the surviving member with the archive, and uses the newer data. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { programOf } from "../../program.test-kit.ts";
 import {
   contentsOf,
   flipBit,
+  runTool,
   type Site,
   scenario,
   type TestArchive,
   wipe,
 } from "./archive.test-kit.ts";
-
-async function runTool(...words: readonly string[]) {
-  const tool = programOf("node/src/bin/backup-tool.ts");
-  const { stdout } = await promisify(execFile)(process.execPath, [tool, ...words], { env: {} });
-  return JSON.parse(stdout);
-}
 
 /** Copies a node's directory, to simulate a member that stops receiving entries now. */
 async function copyMember(archive: TestArchive, site: Site, name: string): Promise<string> {

@@ -102,17 +102,24 @@ test("a member can't crash a node with false Raft messages", DEADLINE, async (t)
   const far = toLogIndex(2 ** 40);
   const none = toLogIndex(0);
   const rejection = { rejectedIndex: none, conflictIndex: none, conflictTerm: toTerm(0) };
-  const lies: readonly Message[] = [
-    { ...about, ...rejection, type: "appendEntriesResponse", success: true, matchIndex: far },
+  const lie: Message = {
+    ...about,
+    ...rejection,
+    type: "appendEntriesResponse",
+    success: true,
+    matchIndex: far,
+  };
+  const { connection, say: send } = await port.proved(t, { self: member });
+  send({ type: "raft", message: lie });
+  await connection.closed();
+  await target.isUnharmed();
+  // A rolled-back member could send these, so the node asks for its lineage and ignores them.
+  const claims: readonly Message[] = [
     { ...about, type: "heartbeat", leaderCommit: none, readSequence: 0 },
     { ...about, type: "heartbeat", term: toTerm(term + 1), leaderCommit: far, readSequence: 0 },
   ];
-  for (const message of lies) {
-    const { connection, say: send } = await port.proved(t, { self: member });
-    send({ type: "raft", message });
-    await connection.closed();
-    await target.isUnharmed();
-  }
+  for (const message of claims) await say(t, member, { type: "raft", message });
+  assert.partialDeepStrictEqual((await statusOf()).node, { role: "leader", term });
 });
 
 test("no member can have others declared corrupt or change their settings", DEADLINE, async (t) => {

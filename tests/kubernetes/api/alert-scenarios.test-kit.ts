@@ -107,6 +107,7 @@ function healthyPod(pod: string, voters: number): Record<string, string> {
     [of("kvcluster_members", pod, { role: "voter" })]: steady(voters),
     [of("kvcluster_leader_changes_total", pod)]: steady(1),
     [of("kvcluster_corrupt", pod)]: steady(0),
+    [of("kvcluster_rolled_back", pod)]: steady(0),
     [of("kvcluster_corruption_checks_undecided_total", pod)]: steady(0),
     [of("kvcluster_incompatible", pod)]: steady(0),
     [of("kvcluster_disk_size_bytes", pod)]: steady(10e9),
@@ -137,6 +138,7 @@ function lag(peer: string): string {
 const failingNeighbor: SeriesMap = Object.fromEntries(
   [
     ["kvcluster_corrupt", 1],
+    ["kvcluster_rolled_back", 1],
     ["kvcluster_incompatible", 1],
     ["kvcluster_has_leader", 0],
     ["kvcluster_ready", 0],
@@ -352,6 +354,12 @@ export const scenarios: readonly Scenario[] = [
   {
     alert: "KVClusterMemberCorrupt",
     ill: { [of("kvcluster_corrupt", "store-1")]: "0x2 1x58" },
+    quietAt: 1,
+    firesAt: 5,
+  },
+  {
+    alert: "KVClusterMemberRolledBack",
+    ill: { [of("kvcluster_rolled_back", "store-1")]: "0x2 1x58" },
     quietAt: 1,
     firesAt: 5,
   },

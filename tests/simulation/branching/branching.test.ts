@@ -13,7 +13,12 @@ const SEEDS_MAX = 20;
 
 /** The simulated disaster scenarios, each with the events that it must produce at least once. */
 const RUNS: readonly (readonly [Partial<BranchingScenario>, ...string[]])[] = [
-  [{ events: ["rollback", "clone", "rival clone"] }, "branches", "reported points restored"],
+  [
+    { events: ["rollback", "clone", "rival clone"] },
+    "branches",
+    "stops",
+    "reported points restored",
+  ],
   [{ events: ["rollback", "rival clone"], shards: 2 }, "branches", "restores to time"],
   [{ events: ["lost quorum"], eventCount: 5 }, "recoveries from the archive"],
   [

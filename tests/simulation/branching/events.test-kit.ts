@@ -8,6 +8,8 @@ import type { EventName, World } from "./world.test-kit.ts";
 
 const STANDBYS = 2;
 const ATTEMPTS_MAX = 3;
+/** A copy that stops within this time is recovered. */
+const STOP_US = 2_000_000;
 
 interface Snapshot {
   readonly site: Site;
@@ -121,7 +123,9 @@ export class Events {
       if (random.chance(0.5)) origin = this.#rollBackOneShard(source);
       source.site.destroy();
     }
-    this.#launchCopy({ site: source.site, origin }, kind);
+    const copy = this.#launchCopy({ site: source.site, origin }, kind);
+    const hasStopped = await this.#world.waitUntil(() => copy.hasStopped, STOP_US);
+    if (hasStopped) await this.#loseQuorum(copy);
   }
 
   /** Starts a copy of a running store, so that both try to write to the same backup history. */

@@ -35,6 +35,7 @@ export interface NodeSite {
   /** Connects to the bucket. Returns null if backups are turned off. */
   connect(client: BucketClient, shard: number): ObjectStore | null;
   onApplied(node: Node): void;
+  onRolledBack(node: Node, message: string): void;
 }
 
 export class Node {
@@ -79,6 +80,7 @@ export class Node {
         ...{ onConfiguration: ignore, onRemoved: ignore },
         ...{ onHashesDiffer: ignore, onPendingChanges: ignore },
         onDiverged: () => failed(new Error(`${site.name} ${volume.host} has diverged`)),
+        onRolledBack: (message) => site.onRolledBack(this, message),
         onApplied: () => {
           this.shards?.onApplied();
           site.onApplied(this);

@@ -44,9 +44,7 @@ test("a cloned store's shard 0 uploads no backups if the archive has newer data 
     const before = pathsOf(world, log);
 
     const copy = sites.add(origin);
-    await sites.require(copy, "a write", () => copy.write(PREFIXES[0]));
-    await sites.require(copy, "a branch", () => copy.timelines.length === 2);
-    await sites.require(copy, "a backup", () => copy.status()?.periods.length === 1);
+    await sites.require(copy, "a stop", () => copy.hasStopped);
     // Compare only the additions, because retention may delete old segments meanwhile.
     const added = pathsOf(world, log).filter((path) => !before.includes(path));
     assert.deepEqual(added, []);

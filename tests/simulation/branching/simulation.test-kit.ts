@@ -17,26 +17,17 @@ const RESPONSE_US = 50_000;
 const RESTORE_EVERY_US = 1_500_000;
 
 export class BranchingSimulation {
-  readonly #seed: number;
   readonly #world: World;
   readonly #sites: Sites;
 
   constructor(system: System, seed: number, change: Partial<BranchingScenario> = {}) {
-    this.#seed = seed;
     this.#world = new World(system, seed, change);
     this.#sites = new Sites(this.#world);
   }
 
   /** Runs the simulation to its end, or to the first violation. */
-  async run(): Promise<Outcome> {
-    const world = this.#world;
-    const { queue, trace, coverage, scenario } = world;
-    await world.play(() => this.#play()).catch(world.failed);
-    return {
-      ...{ seed: this.#seed, isSharded: scenario.shards > 1, violation: world.violation },
-      ...{ steps: queue.steps, simulatedUs: queue.nowUs, leaptUs: 0 },
-      ...{ traceHash: trace.hash, coverage, trace, scenario },
-    };
+  run(): Promise<Outcome> {
+    return this.#world.run(() => this.#play());
   }
 
   async #play(): Promise<void> {
@@ -76,14 +67,19 @@ export class BranchingSimulation {
     }
   }
 
-  /** Asserts that after the faults, a store accepts and archives writes, unless it's read-only. */
+  /** Asserts that in the end, a store accepts and archives writes, or is read-only or stopped. */
   async #requireArchived(site: Site): Promise<void> {
     const world = this.#world;
     site.isWriting = false;
     for (const prefix of PREFIXES)
-      await this.#sites.require(site, "a write", async () => site.isDemoted || site.write(prefix));
+      await this.#sites.require(
+        site,
+        "a write",
+        async () => site.isDemoted || site.hasStopped || site.write(prefix),
+      );
     if (!site.origin.isArchived) return;
     await this.#sites.require(site, "the archive", async () => {
+      if (site.hasStopped) return true;
       const status = site.status();
       // Accept missing backups if the store is read-only and reports why its uploads stopped.
       const problems = status?.shards.flatMap((shard) => shard.problems) ?? [];

@@ -135,6 +135,10 @@ export class Site implements NodeSite {
   get isDemoted(): boolean {
     return this.#latest.some(({ isDemoted }) => isDemoted);
   }
+  /** Whether a node has stopped because it was rolled back. */
+  get hasStopped(): boolean {
+    return this.nodes.some(({ replica }) => replica.status().rolledBack);
+  }
 
   leader(shard: number): Node | undefined {
     const termOf = ({ replica }: Node): number => replica.status().raft.term;
@@ -161,6 +165,15 @@ export class Site implements NodeSite {
       volume.disk.crash();
       this.#nodes.delete(volume);
     }
+  }
+
+  /** Stops a node, and sets its volume back to a snapshot. */
+  revert(old: Volume): void {
+    this.#world.record(this.name, "reverts", old.host);
+    this.isCopied = true;
+    this.crash(this.nodes.filter(({ volume }) => volume.host === old.host));
+    const at = this.#volumes.findIndex(({ host }) => host === old.host);
+    this.#volumes[at] = { ...old, disk: old.disk.copy() };
   }
 
   /** Stops the site gracefully, after it has uploaded its last log segment. */
@@ -286,6 +299,12 @@ export class Site implements NodeSite {
     this.#latest[shard] = { index, isDemoted };
     const { archive } = settings;
     if (shard === 0 && archive?.clusterId === node.clusterId) this.#enter(archive.timeline.id);
+  }
+
+  onRolledBack({ volume }: Node, message: string): void {
+    this.#world.record(`${this.name} ${volume.host}`, message);
+    this.#world.coverage.count("stops");
+    assertProperty(this.isCopied || this.origin.isCopy, PROPERTIES.noBranch, () => message);
   }
 
   #enter(timeline: string): void {

@@ -69,11 +69,12 @@ export class Sites {
     const site = this.add({
       ...{ volumes: bootstrapVolumes(world), record: new ClientRecord(), clockErrorMs: 0 },
       ...{ store: "first", ancestors: [], demotions: [], revisionMin: 0 },
-      ...{ isCopy: false, isArchived: true },
+      ...{ isCopy: false, isArchived: world.scenario.isArchived ?? true },
     });
     const { shards, votersWanted } = world.scenario;
     await this.require(site, "the members", () => site.volumes.length === shards * votersWanted);
     if (shards > 1) await this.require(site, "the shards", () => this.#placeShards(site));
+    if (!site.origin.isArchived) return site;
     await this.require(site, "the first backup", () => {
       const period = site.status()?.periods.at(-1);
       return period !== undefined && period.from.timeMs < period.to.timeMs;

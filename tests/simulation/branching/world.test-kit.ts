@@ -11,6 +11,7 @@ import { Coverage } from "../checks/coverage.test-kit.ts";
 import { assertProperty, toViolation, type Violation } from "../checks/violation.test-kit.ts";
 import { Random } from "../random.test-kit.ts";
 import { calmConditions, drawScenario, type Scenario } from "../simulator/scenario.test-kit.ts";
+import type { Outcome } from "../simulator/simulation.test-kit.ts";
 import { Trace } from "../simulator/trace.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
 
@@ -23,7 +24,7 @@ export const PROPERTIES = {
   replaced: "a replaced primary stays read-only",
   oneStandby: "a history has one promoted standby",
   newest: "a recovery has every archived write",
-  noBranch: "a cluster without copies never branches",
+  noBranch: "a cluster without copies never branches or stops",
   catchesUp: "every store gets archived in the end",
 } as const;
 
@@ -49,10 +50,15 @@ export const DISASTERS = [
 ] as const;
 export type EventName = (typeof ORDINARY_EVENTS | typeof DISASTERS)[number];
 
+/** What fails in a `RollbackSimulation`. With `volumes` and `shard`, a link may fail as well. */
+export const INCIDENTS = ["volumes", "shard", "follower", "link"] as const;
+
 export interface BranchingScenario extends Scenario {
   readonly shards: number;
   /** The kinds of events that the run picks from. */
   readonly events: readonly EventName[];
+  /** If set, the run is a `RollbackSimulation` of this incident, and has no events. */
+  readonly incident?: (typeof INCIDENTS)[number];
   readonly eventCount: number;
   /** The maximum clock error of a simulated store that is restored, and of the restore tool. */
   readonly clockErrorMs: number;
@@ -129,10 +135,12 @@ export class World implements Surroundings {
   /** The paths of the objects that the bucket has lost. */
   readonly lost: string[] = [];
   violation: Violation | null = null;
+  readonly #seed: number;
   readonly #pauses: (() => Promise<void>)[] = [];
 
   constructor(system: System, seed: number, change: Partial<BranchingScenario>) {
     this.system = system;
+    this.#seed = seed;
     this.random = new Random(seed);
     this.scenario = { ...drawBranchingScenario(this.random.fork("scenario")), ...change };
   }
@@ -179,6 +187,17 @@ export class World implements Surroundings {
   /** Pauses simulated time while `work`, such as a log replay, runs on the real event loop. */
   pause<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => this.#pauses.push(() => work().then(resolve, reject)));
+  }
+
+  /** Plays a script, and returns its outcome. */
+  async run(script: () => Promise<void>): Promise<Outcome> {
+    const { queue, trace, coverage, scenario } = this;
+    await this.play(script).catch(this.failed);
+    return {
+      ...{ seed: this.#seed, isSharded: scenario.shards > 1, violation: this.violation },
+      ...{ steps: queue.steps, simulatedUs: queue.nowUs, leaptUs: 0 },
+      ...{ traceHash: trace.hash, coverage, trace, scenario },
+    };
   }
 
   /** Runs events until the script has ended, or a property is violated. */

@@ -32,6 +32,7 @@ export function observeStorage(storage: Storage, observers: StorageObservers): S
       coverage.count("log reads for followers");
       storage.readEntries(...request);
     },
+    saveLineage: (record) => storage.saveLineage(record),
     retainHistory: (revision) => storage.retainHistory(revision),
     hashAt: (index, done) => storage.hashAt(index, done),
     compactLog: (index, done) => {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { RollbackSimulation } from "../branching/rollback.test-kit.ts";
 import { BranchingSimulation } from "../branching/simulation.test-kit.ts";
 import { ShardedSimulation } from "../sharding/simulation.test-kit.ts";
 import { Simulation } from "../simulator/simulation.test-kit.ts";
@@ -31,6 +32,7 @@ export async function assertCaught(t: TestContext, mutant: Mutant): Promise<void
 }
 
 function simulatorOf({ isSharded, scenario }: BySimulation) {
+  if (scenario.incident !== undefined) return RollbackSimulation;
   if (scenario.isBranching) return BranchingSimulation;
   return isSharded ? ShardedSimulation : Simulation;
 }

@@ -7,6 +7,7 @@ import { leaseBugs } from "./lease-bugs.test-kit.ts";
 import { logBugs } from "./log-bugs.test-kit.ts";
 import { membershipBugs } from "./membership-bugs.test-kit.ts";
 import type { Mutant } from "./mutant.test-kit.ts";
+import { rollbackBugs } from "./rollback-bugs.test-kit.ts";
 import { shardingBugs } from "./sharding-bugs.test-kit.ts";
 import { snapshotBugs } from "./snapshot-bugs.test-kit.ts";
 import { stateBugs } from "./state-bugs.test-kit.ts";
@@ -22,6 +23,7 @@ export const mutants: readonly Mutant[] = [
   ...stateBugs,
   ...leaseBugs,
   ...authBugs,
+  ...rollbackBugs,
   ...archiveBugs,
   ...shardingBugs,
 ];

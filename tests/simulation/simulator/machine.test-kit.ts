@@ -283,6 +283,8 @@ export class Machine {
         onConfiguration: () => coverage.count("configurations seen"),
         onRemoved: () => coverage.count("removals learnt"),
         onDiverged: (divergence) => this.#diverged(divergence),
+        onRolledBack: (message) =>
+          this.#setup.violated(new Violation("no stop without a rollback", `${who}: ${message}`)),
         onApplied: (_revision, changes) => {
           coverage.count(changes ? "applies in the overlay" : "applies in the writer thread");
           shards?.onApplied();

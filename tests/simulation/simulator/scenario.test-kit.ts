@@ -85,6 +85,8 @@ export interface Scenario {
   readonly isArchived?: boolean;
   /** Whether several stores share one archive (../branching). */
   readonly isBranching?: boolean;
+  /** Whether volumes go back in time (../branching/rollback.test-kit.ts). */
+  readonly isRollback?: boolean;
 }
 
 function drawRaft(random: Random): RaftOptions {

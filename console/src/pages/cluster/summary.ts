@@ -20,6 +20,7 @@ export interface MemberRow extends MemberHealth {
 const tones: Readonly<Record<MemberState, Tone>> = {
   Unreachable: "bad",
   Corrupt: "bad",
+  "Rolled back": "bad",
   Starting: "warn",
   Draining: "warn",
   "Disk almost full": "bad",
@@ -43,7 +44,12 @@ export function memberRows(observed: ClusterObservation): readonly MemberRow[] {
   });
 }
 
-const servesNothing: ReadonlySet<MemberState> = new Set(["Unreachable", "Corrupt", "Starting"]);
+const servesNothing: ReadonlySet<MemberState> = new Set([
+  "Unreachable",
+  "Rolled back",
+  "Corrupt",
+  "Starting",
+]);
 
 /** Whether a member can take the leadership. A transfer to one that can't would block writes. */
 export function canLead({ role, state }: MemberRow): boolean {

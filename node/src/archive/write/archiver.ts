@@ -106,6 +106,7 @@ export class Archiver {
   readonly hold: WriteHold;
   readonly #setup: ArchiverSetup;
   readonly #beginning: Task;
+  readonly #memory = { hasMatched: false };
   #leadership: Leadership | null = null;
   #former: { readonly leadership: Leadership; readonly endedAtMs: number } | null = null;
   #stopTicks: (() => void) | null = null;
@@ -261,8 +262,10 @@ export class Archiver {
       this.#beginning.runAfter(0, () => beginTimeline(this.#setup, raft.term));
       return;
     }
-    this.#leadership ??= new Leadership({ ...this.#setup, destination }, archive, () =>
-      this.#onGap(),
+    this.#leadership ??= new Leadership(
+      { ...this.#setup, destination, memory: this.#memory },
+      archive,
+      () => this.#onGap(),
     );
     this.#leadership.tick(archive, isHolding);
   }

@@ -59,14 +59,18 @@ export interface ArchiverSetup {
   readonly options: ArchiverOptions;
   /** Where backups are uploaded, or null if backups are off. */
   readonly destination: Destination | null;
-  readonly replica: Pick<ReplicaService, "status" | "propose" | "readBarrier">;
+  readonly replica: Pick<ReplicaService, "status" | "propose" | "readBarrier" | "stopRolledBack">;
   readonly storage: Pick<Storage, "readEntries" | "openSnapshot" | "stats">;
   readonly keys: Pick<SealingKeys, "ids" | "olderKeys" | "problem">;
   readonly runtime: Runtime;
   readonly log: Record<"info" | "warn", (fields: object, message: string) => void>;
 }
 
-export type EnabledOptions = ArchiverSetup & { readonly destination: Destination };
+export type EnabledOptions = ArchiverSetup & {
+  readonly destination: Destination;
+  /** What this process remembers from one term to the next. See `LeaderPosition.hasMatched`. */
+  readonly memory: { hasMatched: boolean };
+};
 
 /** The deadline of the archiver's proposals and read barriers. */
 export const PROPOSAL_MS = 5000;

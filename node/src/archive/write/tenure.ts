@@ -120,6 +120,7 @@ export class Tenure {
     const { uploader, destination, runtime } = this.#setup;
     const revisionMin = await this.check("tail");
     this.isVerified = true;
+    this.#setup.memory.hasMatched = true;
     const claim = { term: this.#term, timeline: this.#timeline, writer: this.writer, revisionMin };
     await propose(this.#setup, { type: "claim", ...claim });
     const [previous, own] = [this.#archive.writers.at(-2), this.#archive.writers.at(-1)];
@@ -180,6 +181,10 @@ export class Tenure {
     }
     this.rejection = decision.type === "reject" ? decision.error : null;
     if (decision.type !== "continue") [this.isVerified, this.isConfirmed] = [false, false];
+    if (decision.type === "stop") {
+      this.#setup.replica.stopRolledBack(decision.reason);
+      throw superseded(decision.reason);
+    }
     const home = await this.#followHome();
     if (decision.type === "continue") return home ? 0 : decision.revisionMin;
     // A quick check found a conflict, so repeat it with the last archived log file, which shows
@@ -217,12 +222,12 @@ export class Tenure {
   }
 
   #decide(tail: Tail) {
-    const { replica, runtime } = this.#setup;
+    const { replica, runtime, memory } = this.#setup;
     const { raft, state } = replica.status();
     const { appliedIndex, revision, settings } = state;
     const position = { archive: this.#archive, appliedIndex, revision, nowMs: runtime.wallMs() };
     const isDemoted = settings.demotedAt !== undefined;
-    const decision = decide(tail, { type: "leader", ...position, isDemoted });
+    const decision = decide(tail, { type: "leader", ...position, ...memory, isDemoted });
     if (decision.type === "continue" || raft.term === this.#term) return decision;
     throw superseded("this node is no longer the leader");
   }

@@ -56,7 +56,6 @@ export class NewestData implements SalvageSource {
   /** The state of the member that survived a quorum loss, before archived entries are added. */
   #own: { readonly found: SalvagedState; readonly end: LogEnd } | null = null;
   #timeline: string | null = null;
-  #shard = 0;
   #damage = "";
   /** Whether to replay backed-up log entries onto the member's data. False once they diverge. */
   #mayExtend = true;
@@ -98,9 +97,9 @@ export class NewestData implements SalvageSource {
     return decide(this.#archive.history, { type: "recovery", ...position });
   }
 
-  /** Compares two logs. A rolled-back shard's log may have a later term, but an older revision. */
+  /** Compares two logs. A rolled-back member's log may have a later term, but an older revision. */
   #isAfter(one: LogEnd, other: LogEnd): boolean {
-    if (this.#shard > 0 && one.revision > other.revision) return true;
+    if (one.revision > other.revision) return true;
     return (one.appliedTerm - other.appliedTerm || one.appliedIndex - other.appliedIndex) > 0;
   }
 
@@ -123,7 +122,6 @@ export class NewestData implements SalvageSource {
       // Ignore the member's stored backup history ID if it was inherited from an earlier cluster.
       const { archive } = end.settings;
       this.#timeline = archive?.clusterId === this.#clusterId ? archive.timeline.id : null;
-      this.#shard = end.settings.sharding?.shard ?? 0;
       this.#own = { found, end };
       this.#requireArchive(found.name);
       if (mayExtend) await this.#extend(engine);
@@ -215,6 +213,10 @@ export class NewestData implements SalvageSource {
     if (this.#archive === "skipped") return `${member} wasn't compared with an archive`;
     if (this.#archive === "unknown") return `${member} knows of no archive`;
     if (this.#catalog === null) return `the archive has nothing of the cluster of ${member}`;
+    if (this.#member?.isRolledBack === true) {
+      const rest = "any that were archived stay in the former timeline";
+      return `${member} isn't behind the archive, but has lost writes in a rollback: ${rest}`;
+    }
     return isCut
       ? `${member} has the newest data that can be restored`
       : `${member} has every write that the archive has`;

@@ -3,8 +3,8 @@
  * that must happen on several shards at one revision (docs/internals/sharding.md).
  */
 import { commonPrefix } from "../shard/intervals.ts";
-import { appliedBy, participantOf } from "../shard/ledger.ts";
-import type { Decision, HostedLease, Reservation, SequencerStep } from "../types.ts";
+import { absentSince, appliedBy, participantOf } from "../shard/ledger.ts";
+import type { Absence, Decision, HostedLease, Reservation, SequencerStep } from "../types.ts";
 import { type ClusterSettings, type CommandResult, type Revision, toRevision } from "../types.ts";
 import { type Applying, changeParticipants, decide } from "./decisions.ts";
 import { isGranted } from "./lease.ts";
@@ -13,13 +13,15 @@ import { failed, nextRevision } from "./state.ts";
 
 type Step<Type extends SequencerStep["type"]> = Extract<SequencerStep, { readonly type: Type }>;
 
-/** Whether a reservation changes more than the revision: the shard's term, or its watermark. */
+/** Whether a reservation changes more than the revision: the shard's term, watermark or absence. */
 export function changesParticipant(
   settings: ClusterSettings,
   { shard, term, watermark }: Reservation,
 ): boolean {
   const known = participantOf(settings, shard);
-  return term !== known.term || watermark > known.watermark;
+  return (
+    term !== known.term || watermark > known.watermark || absentSince(settings, shard) !== null
+  );
 }
 
 /** Whether a reservation comes from a leader that another one has replaced. */
@@ -39,11 +41,26 @@ export function applyReserve(to: Applying, step: Step<"reserve">): CommandResult
   if (changesParticipant(view.settings, step)) {
     const watermark = Math.max(step.watermark, participantOf(view.settings, shard).watermark);
     changeParticipants(to, new Map([[shard, { term, watermark }]]));
+    if (absentSince(view.settings, shard) !== null) replaceAbsence(to, shard, []);
   }
   // Another shard is ahead only if it has skipped revisions, or shard 0 has lost some.
   const revision = toRevision(Math.max(view.revision, applied) + count);
   if (revision > view.revision) sink.skipTo(revision, { keepsHistory: true });
   return { type: "settings", revision };
+}
+
+export function applyAbsent(to: Applying, { shard }: Step<"absent">): CommandResult {
+  const { settings, revision } = to.view;
+  const clusterId = settings.sharding?.map.shards[shard]?.clusterId;
+  if (clusterId === undefined || absentSince(settings, shard) !== null)
+    return failed(to.view, "CONFLICT");
+  replaceAbsence(to, shard, [{ shard, clusterId, revision }]);
+  return { type: "settings", revision };
+}
+
+function replaceAbsence({ view, sink }: Applying, shard: number, added: readonly Absence[]): void {
+  const others = view.settings.absences?.filter((one) => one.shard !== shard) ?? [];
+  sink.changeSettings({ ...view.settings, absences: [...others, ...added] });
 }
 
 export function applyConfirm(to: Applying, step: Step<"confirm">): CommandResult {

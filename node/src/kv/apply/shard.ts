@@ -30,7 +30,7 @@ import {
 import { changeLedger, decide } from "./decisions.ts";
 import { applyGuestEnd, applyHosting } from "./lease.ts";
 import { applyFinish, applyPrepare, hasLockIn, releaseParts } from "./prepared.ts";
-import { applyAttach, applyCommit, applyConfirm, applyReserve } from "./sequencer.ts";
+import { applyAbsent, applyAttach, applyCommit, applyConfirm, applyReserve } from "./sequencer.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
 /** How long the balancer leaves a range in place after it has been moved. */
@@ -59,6 +59,8 @@ export function applyShardStep(view: StateView, sink: EffectSink, step: ShardSte
       return { type: "settings", revision: view.revision };
     case "reserve":
       return applyReserve(context, step);
+    case "absent":
+      return applyAbsent(context, step);
     case "confirm":
       return applyConfirm(context, step);
     case "attach":

@@ -143,6 +143,7 @@ const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent" | "stamped"
 /** Returns the feature version that the cluster needs before a command may be proposed. */
 export function neededFeatureVersion(command: Command): number {
   const plain = unstamped(command);
+  if (plain.type === "shard" && plain.step.type === "absent") return 2;
   const { type } = plain.type === "idempotent" ? plain.command : plain;
   return FEATURE_VERSIONS[type];
 }

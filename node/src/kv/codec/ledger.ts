@@ -122,6 +122,7 @@ export const shardStepFormat: Format<ShardStep> = union({
   prepare: { id: u64, snapshot: u64, holdMs: u32, part },
   abort: { id: u64 },
   expire: { watermark: u64 },
+  absent: { shard: u8 },
 });
 
 export const queuedDecisionFormat: Format<QueuedDecision> = struct({

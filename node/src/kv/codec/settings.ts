@@ -1,8 +1,19 @@
 /** The binary formats of the cluster settings. Their feature version serves as format version. */
-import { bytes, type Format, or, refined, struct, text, u32, u64 } from "../../codec/index.ts";
+import {
+  bytes,
+  type Format,
+  list,
+  or,
+  refined,
+  struct,
+  text,
+  u8,
+  u32,
+  u64,
+} from "../../codec/index.ts";
 import { archiveStateFormat } from "../archive.ts";
 import { checkFeatureVersion } from "../cluster-settings.ts";
-import type { ClusterSettings, Reencryption, SealingKey } from "../types.ts";
+import type { Absence, ClusterSettings, Reencryption, SealingKey } from "../types.ts";
 import { revision } from "./fields.ts";
 import { importStateFormat } from "./import.ts";
 import { ledgerFormat } from "./ledger.ts";
@@ -35,7 +46,9 @@ const changeable = { featureVersion: featureVersionFormat, sealingKey: sealingKe
 export const settingsChangeFormat: Format<ClusterSettings> =
   struct<Pick<ClusterSettings, keyof typeof changeable>>(changeable);
 
-export const settingsFormat: Format<ClusterSettings> = struct({
+type AddedInVersion2 = "absences";
+
+const version1 = struct<Omit<ClusterSettings, AddedInVersion2>>({
   ...changeable,
   reencryption: or(reencryption, undefined),
   import: or(importStateFormat, undefined),
@@ -45,3 +58,17 @@ export const settingsFormat: Format<ClusterSettings> = struct({
   demotedAt: or(u64, undefined),
   usersVersion: or(u64, undefined),
 });
+const version2 = struct<Pick<ClusterSettings, AddedInVersion2>>({
+  absences: or(list(struct<Absence>({ shard: u8, clusterId: text, revision: u64 })), undefined),
+});
+
+export const settingsFormat: Format<ClusterSettings> = {
+  write: (to, settings) => {
+    version1.write(to, settings);
+    if (settings.featureVersion >= 2) version2.write(to, settings);
+  },
+  read: (from) => {
+    const settings = version1.read(from);
+    return settings.featureVersion >= 2 ? { ...settings, ...version2.read(from) } : settings;
+  },
+};

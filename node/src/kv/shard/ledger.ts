@@ -37,6 +37,12 @@ export function appliedBy(settings: ClusterSettings, shard: number, clusterId: s
   return progress.clusterId === clusterId ? progress.applied : 0;
 }
 
+/** Returns the revision since which shard 0 has given a shard nothing, or null unless it's absent. */
+export function absentSince({ absences, sharding }: ClusterSettings, shard: number): number | null {
+  const clusterId = sharding?.map.shards[shard]?.clusterId;
+  return absences?.find((one) => one.clusterId === clusterId)?.revision ?? null;
+}
+
 /**
  * The steps that a shard other than shard 0 can apply in any order with shard 0's decisions. A
  * `discard` isn't one: it must follow the `adopt` of a move that ended while its target was down.

@@ -127,7 +127,7 @@ function dropLedger(engine: Engine, batch: EngineBatch): void {
 }
 
 function inheritSettings(
-  { demotedAt, archive, ledger, ...settings }: ClusterSettings,
+  { demotedAt, archive, ledger, absences: _, ...settings }: ClusterSettings,
   { origin = "snapshot", isReadOnly, keepsLedger, revision }: Omit<NewCluster, "configuration">,
   parentRevision: number,
 ): ClusterSettings {

@@ -42,7 +42,13 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
 /** Takes the commit index from a heartbeat, and responds without waiting for a disk write. */
 export function handleHeartbeat(node: NodeState, message: Heartbeat): void {
   followLeader(node, message.from);
-  commitTo(node, message.leaderCommit);
+  const { from, term, leaderCommit } = message;
+  const { lastIndex, lastTerm } = node.log;
+  node.acknowledgedIndex = leaderCommit;
+  // A disk that went back in time lacks acknowledged entries, or has an earlier leader's instead.
+  if (leaderCommit > lastIndex) {
+    rejectAppend(node, { from, prevLogIndex: leaderCommit, prevLogTerm: term });
+  } else if (lastTerm === term) commitTo(node, leaderCommit);
   node.outbox.send({
     type: "heartbeatResponse",
     from: node.id,
@@ -118,7 +124,10 @@ export function acknowledgeAppend(node: NodeState, leader: NodeId, matchIndex: L
  * Rejects an append with a hint of where the logs may match, so that the leader skips whole terms
  * (end of §5.3). A rejection promises nothing, so it doesn't wait for a write.
  */
-function rejectAppend(node: NodeState, message: AppendEntries): void {
+function rejectAppend(
+  node: NodeState,
+  message: Pick<AppendEntries, "from" | "prevLogIndex" | "prevLogTerm">,
+): void {
   const { prevLogIndex, prevLogTerm } = message;
   const hint = node.log.lastAtMost(lowerIndex(prevLogIndex, node.log.lastIndex), prevLogTerm);
   node.outbox.send({
@@ -127,7 +136,7 @@ function rejectAppend(node: NodeState, message: AppendEntries): void {
     to: message.from,
     term: node.currentTerm,
     success: false,
-    matchIndex: toLogIndex(0),
+    matchIndex: prevLogIndex <= node.acknowledgedIndex ? prevLogIndex : toLogIndex(0),
     rejectedIndex: prevLogIndex,
     conflictIndex: hint.index,
     conflictTerm: hint.term ?? toTerm(0),

@@ -28,6 +28,8 @@ interface Finding {
 /** What keeps a node with a working replica from being ready. */
 interface Obstacles {
   readonly isDetached: boolean;
+  /** Whether other nodes reach shard 0, and this one doesn't. */
+  readonly isCutOff: boolean;
   readonly lacksLogins: boolean;
 }
 
@@ -49,15 +51,19 @@ function findStartup(node: AdminPort): Finding {
   return { ok, body: { ok, node: node.name }, checks };
 }
 
-function findReadiness(node: AdminPort, { isDetached, lacksLogins }: Obstacles): Finding {
+function findReadiness(node: AdminPort, obstacles: Obstacles): Finding {
+  const { isDetached, isCutOff, lacksLogins } = obstacles;
   const phase = node.phase();
   const status = node.replica()?.status() ?? null;
   const leader =
     status?.raft.configuration.members.find(({ id }) => id === status.raft.leader) ?? null;
   const notReady = status?.notReadyReason ?? node.dataError() ?? "this node has no replica yet";
   const works = phase === "serving" && status?.ready === true;
-  const ready = works && !isDetached && !lacksLogins;
-  const detached = "this node's shard isn't part of a store";
+  const ready = works && !isDetached && !isCutOff && !lacksLogins;
+  const sharding = [
+    ...(isDetached ? ["this node's shard isn't part of a store"] : []),
+    ...(isCutOff ? ["this node can't reach shard 0, although other nodes can"] : []),
+  ];
   const learning =
     works && lacksLogins ? ["this node is asking others which logins are in use"] : [];
   const hasIdentity = node.identity() !== null;
@@ -67,7 +73,7 @@ function findReadiness(node: AdminPort, { isDetached, lacksLogins }: Obstacles):
     check("leader", leader !== null, leader === null ? "unknown" : leader.name),
     check("linearizableRead", status?.ready === true, notReady),
     check("integrity", phase !== "corrupt" && status?.corrupt !== true, ""),
-    ...(isDetached ? [check("shard", false, detached)] : []),
+    ...sharding.map((detail) => check("shard", false, detail)),
     ...learning.map((detail) => check("logins", false, detail)),
   ];
   const body: Readiness = {
@@ -78,7 +84,7 @@ function findReadiness(node: AdminPort, { isDetached, lacksLogins }: Obstacles):
     leader: leader === null ? null : { name: leader.name, clientAddress: leader.clientAddress },
     ...(works && isDetached ? { detached: true } : {}),
     reasons: [
-      ...(isDetached ? [detached] : []),
+      ...sharding,
       ...learning,
       ...(phase === "serving" ? [] : [`this node is ${phase}`]),
       ...(status?.ready === true || notReady === "" ? [] : [notReady]),
@@ -120,9 +126,9 @@ export class Health {
 
   /** Runs a probe. @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
-    const isDetached = this.#shards?.current()?.topology.isDetached === true;
+    const { isDetached = false, isCutOff = false } = this.#shards?.current()?.topology ?? {};
     const lacksLogins = this.#syncs.logins.isCatchingUp || this.#syncs.userSync.isLoading;
-    const { ok, body, checks } = finders[path](this.#node, { isDetached, lacksLogins });
+    const { ok, body, checks } = finders[path](this.#node, { isDetached, isCutOff, lacksLogins });
     return {
       status: ok ? 200 : 503,
       body: JSON.stringify(verbose ? { ...body, checks } : body),

@@ -1,9 +1,9 @@
 /** Converts members between Raft's form and the API's, and finds them by ID or name. Pure. */
 import type { ClusterMember, ClusterStatus, MemberInfo } from "@kvcluster/protocol";
 import { type Member, type RaftStatus, toIncarnation, toNodeId } from "../../raft/index.ts";
-import type { Identity as NodeIdentity, ReplicaStatus } from "../../replica/index.ts";
+import type { Identity as NodeIdentity } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { AdminPort } from "./port.ts";
+import type { AdminPort, ReplicaAdmin } from "./port.ts";
 
 /** Lists all members. On the leader, it includes their replication progress and health. */
 function listMembers(raft: RaftStatus): readonly ClusterMember[] {
@@ -32,8 +32,8 @@ export function leaderOf(raft: RaftStatus): { readonly id: number; readonly name
 }
 
 /** Builds the response of `GET /v1/cluster`. */
-export function clusterStatus(identity: NodeIdentity, status: ReplicaStatus): ClusterStatus {
-  const { raft, state } = status;
+export function clusterStatus(identity: NodeIdentity, replica: ReplicaAdmin): ClusterStatus {
+  const { raft, state } = replica.status();
   return {
     clusterId: identity.clusterId,
     node: {
@@ -46,6 +46,7 @@ export function clusterStatus(identity: NodeIdentity, status: ReplicaStatus): Cl
       lastTerm: raft.lastTerm,
       lastIndex: raft.lastIndex,
       revision: state.revision,
+      lineage: replica.lineage(),
     },
     leader: leaderOf(raft),
     members: listMembers(raft),

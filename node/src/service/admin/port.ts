@@ -9,7 +9,7 @@ import { ApiError } from "../api-error.ts";
 /** Status, membership and leadership of the local replica. */
 export type ReplicaAdmin = Pick<
   ReplicaService,
-  "status" | "storageStats" | "stalenessMs" | "readBarrier" | "admin"
+  "status" | "lineage" | "storageStats" | "stalenessMs" | "readBarrier" | "admin"
 >;
 
 /** The admin interface of this node, in any phase. `NodeService` documents the methods. */
@@ -40,7 +40,7 @@ export function requireServing<R>(node: AdminPort, replica: R | null): R {
     case "incompatible":
       throw new ApiError("NEWER_VERSION", node.dataError() ?? "");
     case "rolledBack":
-      throw new ApiError("ROLLED_BACK", node.dataError() ?? "");
+      throw new ApiError("ROLLED_BACK", node.dataError() ?? "this node has lost committed writes");
     case "serving":
     case "draining":
       if (replica === null) throw new ApiError("STARTING", "this node is not serving yet");

@@ -27,8 +27,6 @@ const TIMEOUT_MS = 2000;
 export const COPY_VALID_MS = 2000;
 /** A change waits longer than a copy is valid, because the nodes' clocks run at different rates. */
 const EXPIRY_MS = 1.1 * COPY_VALID_MS;
-/** Shard 0, as a set of shards. */
-const HOME = 1;
 
 const NOTHING = new Uint8Array(0);
 
@@ -92,7 +90,7 @@ export class UserSync {
   /** Whether other nodes reach shard 0 and this one doesn't, so that it may miss changes. */
   get isCutOff(): boolean {
     const topology = this.#options.shards?.current()?.topology;
-    return topology?.isSharded === true && topology.findCutOff(HOME) !== undefined;
+    return topology?.isCutOff === true;
   }
 
   start(): void {

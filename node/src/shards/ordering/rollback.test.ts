@@ -5,6 +5,7 @@ import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
 import { bytes, put } from "../../../testing/mvcc/state.ts";
 import { DEADLINE_MS, MemoryShards } from "../../../testing/shards/memory-shards.ts";
 import { type Command, fingerprintOf } from "../../kv/index.ts";
+import { toLogIndex } from "../../raft/index.ts";
 import { sleep } from "../../replica/index.ts";
 import { stateOf } from "../routing/topology.ts";
 import { CLOCK_MS } from "../tasks.ts";
@@ -50,13 +51,6 @@ test("a shard that was rolled back serves nothing, all nodes report it, and the 
   }
   assert.deepEqual(store.at(1).commands, snapshot);
   assert.equal(outcomeOf(await store.run(store.write(put("2/k", "v")))), "put");
-});
-
-test("a shard that was rolled back doesn't branch the archive, which has its lost writes", async () => {
-  const [store, snapshot] = await startWithSnapshot();
-  await store.run(store.write(put("1/other", "v")));
-  await store.restart(1, snapshot);
-  await assert.rejects(store.run(store.at(1).shards.askHome("branch")), ROLLED_BACK);
 });
 
 function addressesOf(store: MemoryShards) {
@@ -186,6 +180,29 @@ test("a rollback of shard 0 is found when the other shards start after it", asyn
   await idle(store);
   assert.deepEqual(rolledBackOn(store, 1), [0]);
 });
+
+for (const isRolledBack of [true, false]) {
+  const [what, found] = isRolledBack ? ["a rolled-back", [0]] : ["an intact", []];
+  test(`${what} shard 0 that writes past the absent shards' revisions is recognized as such`, async () => {
+    const store = await MemoryShards.start();
+    const settings = { featureVersion: 2, sealingKey: null };
+    const upgrade = {
+      type: "changeSettings",
+      settings,
+      configurationIndex: toLogIndex(2),
+    } as const;
+    await store.run(store.at(0).replica.propose(upgrade, DEADLINE_MS));
+    const snapshot = [...store.at(0).commands];
+    await store.run(store.write(put("1/k", "v")));
+    for (const shard of [1, 2]) store.at(shard).stop();
+    await store.restart(0, isRolledBack ? snapshot : undefined);
+    for (let count = 0; count < 20; count += 1) await store.run(store.write(put("k", "v")));
+    await store.restart(0);
+    await store.restart(1);
+    await idle(store);
+    assert.deepEqual(rolledBackOn(store, 1), found);
+  });
+}
 
 test("a rollback of shard 0 to before the store had shards is reported", async () => {
   const [store] = await startWithHomeSnapshot();

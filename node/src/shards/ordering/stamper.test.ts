@@ -56,6 +56,7 @@ class World {
     const shard = this.store.shard(number);
     const replica = {
       reader: shard.reader,
+      stopRolledBack: assert.fail,
       position: () => ({
         raft: { role: this.role, term: shard.term },
         state: shard.machine.summary,

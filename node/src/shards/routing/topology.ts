@@ -111,6 +111,30 @@ export class Topology {
     this.changed.notify();
   }
 
+  /** The numbers of the shards whose leaders this node is connected to. */
+  get reached(): readonly number[] {
+    return this.shards.flatMap(({ number, leader }) => (leader === null ? [] : number));
+  }
+
+  /** Whether other nodes reach shard 0, which every write needs, and this node doesn't. */
+  get isCutOff(): boolean {
+    return this.isSharded && this.findCutOff(1) !== undefined;
+  }
+
+  /**
+   * Names the followers in this shard that reach more shards than this node. Shard 0 outweighs all
+   * others. All members rank alike, so leaders that hand over to these don't go in a circle.
+   */
+  betterConnected(): readonly string[] {
+    const { own, shards } = this;
+    const rankOf = (reached: readonly number[]): number =>
+      reached.reduce((sum, one) => sum + (one === own.number ? 0 : one > 0 ? 1 : shards.length), 0);
+    const rank = rankOf(this.reached);
+    return own.links.flatMap(({ address, report }) =>
+      report?.role === "follower" && rankOf(report.reaches) > rank ? address.name : [],
+    );
+  }
+
   /** Finds a shard in the set whose leader other nodes can reach, but this node can't. */
   findCutOff(set: ShardSet): ShardClient | undefined {
     return this.membersOf(set).find(({ number }) => (this.#cutOffMs.get(number) ?? 0) > CUT_OFF_MS);

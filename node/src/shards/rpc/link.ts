@@ -218,7 +218,9 @@ export class Link {
     this.#state = position.state ?? this.#state;
     this.index = position.index;
     this.report = report ?? this.report;
-    this.#listener.onPosition({ ...position, state: this.#state });
+    // A rolled-back member's log index says nothing about the other members' logs.
+    if (this.report?.isRolledBack !== true)
+      this.#listener.onPosition({ ...position, state: this.#state });
     if (report !== null) this.#listener.onStatus();
     for (const [id, method, response] of responses) {
       const pending = this.#pending.get(id);

@@ -6,10 +6,12 @@
  *   member/CURRENT        names the current state; replaced atomically by each snapshot install
  *   member/DIVERGED       written once, if the state fails the corruption check
  *   member/COPIED         exists until a check has confirmed a state that came from a snapshot
+ *   member/LINEAGE        the latest leaders' epochs, and the proof of a rollback if there is one
  *   member/log/           the segments of the Raft log
  *   member/state-<n>/     a RocksDB database
  */
 
+import { crc32 } from "node:zlib";
 import { checkGroup, corrupt, StorageError, unknownFormat } from "../../mvcc/index.ts";
 import {
   type Configuration,
@@ -25,7 +27,7 @@ import {
   toNodeId,
   toTerm,
 } from "../../raft/index.ts";
-import type { Divergence, Identity } from "../../replica/index.ts";
+import type { Divergence, Identity, LineageRecord } from "../../replica/index.ts";
 import { type Files, readWhole, writeAtomically } from "../files.ts";
 import { type LogOptions, SegmentedLog } from "../log/log.ts";
 
@@ -171,6 +173,36 @@ export function writeCopiedIndex(files: Files, member: string, index: LogIndex):
 /** Deletes a member's COPIED file without a sync. If it reappears, it's deleted again later. */
 export function removeCopiedIndex(files: Files, member: string): void {
   files.unlink(`${member}/COPIED`);
+}
+
+/** Reads a member's lineage, which is empty without a file. @throws as `readDivergence` */
+export function readLineage(files: Files, member: string): LineageRecord {
+  const path = `${member}/LINEAGE`;
+  if (!files.exists(path)) return { epochs: [], rollback: null };
+  return readJson(files, path, ({ epochs, rollback, checksum }) => {
+    // A damaged number would look like proof of another history, and could stop the cluster.
+    if (checksum !== crc32(JSON.stringify([epochs, rollback]))) throw new TypeError("bad checksum");
+    if (!Array.isArray(epochs)) throw new TypeError("epochs is not an array");
+    if (rollback !== null && !isObject(rollback)) throw new TypeError("rollback is not an object");
+    return {
+      epochs: epochs.map((epoch: Fields) => ({
+        term: count(epoch, "term"),
+        id: count(epoch, "id"),
+        firstIndex: count(epoch, "firstIndex"),
+        startedAtMs: count(epoch, "startedAtMs"),
+        previousTerm: count(epoch, "previousTerm"),
+      })),
+      rollback: rollback && {
+        reason: text(rollback, "reason"),
+        epochId: rollback["epochId"] === null ? null : count(rollback, "epochId"),
+      },
+    };
+  });
+}
+
+export function writeLineage(files: Files, member: string, record: LineageRecord): void {
+  const checksum = crc32(JSON.stringify([record.epochs, record.rollback]));
+  writeJson(files, `${member}/LINEAGE`, { format: FORMAT, ...record, checksum });
 }
 
 type Fields = Readonly<Record<string, unknown>>;

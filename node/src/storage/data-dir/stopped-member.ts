@@ -29,6 +29,7 @@ import {
   MEMBER_DIRECTORY,
   readCurrent,
   readDivergence,
+  readLineage,
   readMember,
 } from "./member-files.ts";
 
@@ -81,6 +82,8 @@ export type DirectoryContents =
 export class StoppedMember {
   readonly identity: Identity;
   readonly summary: MemberSummary;
+  /** Whether the member had stopped because its history lacks committed writes. */
+  readonly isRolledBack: boolean;
   readonly #member: string;
   readonly #lock: DirectoryLock;
   readonly #current: CurrentState;
@@ -100,6 +103,7 @@ export class StoppedMember {
         `the state diverged from the other members at entry ${divergence.index}`,
       );
     }
+    this.isRolledBack = readLineage(readOnlyFiles, member).rollback !== null;
     this.#current = readCurrent(readOnlyFiles, member);
     const { clusterId, name } = this.identity;
     if (!readOnlyFiles.exists(logDirectory(member))) throw corrupt(member, "the log is missing");

@@ -10,6 +10,7 @@ import type { LogIndex, SnapshotMetadata, Term } from "../../raft/index.ts";
 import type {
   Applied,
   HashReport,
+  LineageRecord,
   ProposalResult,
   Recovered,
   SnapshotPurpose,
@@ -59,6 +60,7 @@ export type WriterRequest =
   | { readonly type: "hashAt"; readonly index: LogIndex }
   | { readonly type: "countUsage"; readonly prefixes: readonly Uint8Array[] }
   | { readonly type: "retainHistory"; readonly revision: number }
+  | { readonly type: "saveLineage"; readonly record: LineageRecord }
   | { readonly type: "compactLog"; readonly index: LogIndex }
   | { readonly type: "openSnapshot"; readonly id: number; readonly purpose: SnapshotPurpose }
   | { readonly type: "nextChunk"; readonly id: number }

@@ -33,6 +33,7 @@ const types: readonly PeerMessage["type"][] = [
   "hashRequest",
   "hashReport",
   "announcement",
+  "lineage",
 ];
 
 test("every peer message survives encoding and decoding", () => {

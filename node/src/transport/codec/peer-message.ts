@@ -6,6 +6,7 @@ import {
   ByteReader,
   big64,
   bytes,
+  checked,
   decode,
   type Format,
   flag,
@@ -28,7 +29,16 @@ import {
   nodeIdFormat as nodeId,
   termFormat as term,
 } from "../../raft/index.ts";
-import type { AdminOutcome, AdminRequest, Announcement, PeerMessage } from "../../replica/index.ts";
+import {
+  type AdminOutcome,
+  type AdminRequest,
+  type Announcement,
+  EPOCHS_MAX,
+  type LineageReport,
+  type LinkedEpoch,
+  type PeerMessage,
+  type Rollback,
+} from "../../replica/index.ts";
 import { ENTRY_HEADER_BYTES, readRaftMessage, writeRaftMessage } from "./raft-message.ts";
 import type { SegmentWriter } from "./segment-writer.ts";
 
@@ -72,6 +82,17 @@ const announcement: Format<Announcement> = struct<Announcement & { additions?: u
   additions: { write: (to) => to.u32(0), read: (from) => void from.bytes() },
 });
 
+const EPOCH_BYTES = 40;
+const epochs = list(
+  struct<LinkedEpoch>({ term: u64, id: u64, firstIndex: u64, startedAtMs: u64, previousTerm: u64 }),
+);
+const lineageReport = struct<LineageReport>({
+  commitIndex: u64,
+  commitTerm: u64,
+  epochs: checked(epochs, ({ length }) => length <= EPOCHS_MAX, "a lineage has too many epochs"),
+  rollback: or(struct<Rollback>({ reason: text, epochId: or(u64, null) }), null),
+});
+
 const bodies = variants<Exclude<PeerMessage, { readonly type: "raft" }>, "type">("type", {
   forward: {
     origin: u64,
@@ -92,6 +113,7 @@ const bodies = variants<Exclude<PeerMessage, { readonly type: "raft" }>, "type">
   leaderClock: { term, leaderMs: u64 },
   hashRequest: { index },
   hashReport: { index, report: struct({ hash: u32, isCopy: flag }) },
+  lineage: { kind: oneOf(["periodic", "request", "response"]), report: lineageReport },
 });
 
 /** The encoded size of a forwarded proposal's sequence, expiry and data length. */
@@ -111,6 +133,7 @@ export function queuedBytes(message: PeerMessage): number {
   if (message.type === "leaseRequest") sum += LEASE_QUERY_BYTES * message.queries.length;
   if (message.type === "leaseResponse") sum += 8 * (message.remainingMs?.length ?? 0);
   if (message.type === "forwardRejected") sum += 8 * message.sequences.length;
+  if (message.type === "lineage") sum += EPOCH_BYTES * message.report.epochs.length;
   return sum;
 }
 

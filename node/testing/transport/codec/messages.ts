@@ -129,6 +129,16 @@ export const messages: readonly PeerMessage[] = [
   },
   { type: "leaderClock", term: toTerm(4), leaderMs: MAX },
   { type: "hashRequest", index: index(MAX) },
+  {
+    type: "lineage",
+    kind: "request",
+    report: {
+      commitIndex: 7,
+      commitTerm: 3,
+      epochs: [{ term: 3, id: 2 ** 52, firstIndex: 5, startedAtMs: 9, previousTerm: 1 }],
+      rollback: { reason: "r", epochId: 2 ** 52 },
+    },
+  },
   { type: "hashReport", index: index(1024), report: { hash: 2 ** 32 - 1, isCopy: true } },
   ...([...reasons, "expired"] as const).map(
     (reason): PeerMessage => ({

@@ -233,6 +233,19 @@ const others: { readonly [Type in Rest]: () => PeerMessage } = {
     index: index(),
     report: { hash: random(2 ** 32), isCopy: random(2) === 1 },
   }),
+  lineage: () => ({
+    type: "lineage",
+    kind: pick("periodic", "request", "response"),
+    report: {
+      commitIndex: count(),
+      commitTerm: count(),
+      epochs: list(() => ({
+        ...{ term: count(), id: count(), firstIndex: count() },
+        ...{ startedAtMs: count(), previousTerm: count() },
+      })),
+      rollback: pick(null, { reason: text(), epochId: pick(null, count()) }),
+    },
+  }),
   leaseRequest: () => ({
     type: "leaseRequest",
     requestId: count(),

@@ -55,6 +55,7 @@ const leavingPhases: ReadonlySet<NodePhase> = new Set<NodePhase>([
   "draining",
   "removed",
   "corrupt",
+  "rolledBack",
 ]);
 
 export interface ConnectionDrainOptions {

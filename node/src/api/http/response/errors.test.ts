@@ -234,6 +234,7 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
   STARTING: { prepare: phase("starting"), request: get },
   REMOVED: { prepare: phase("removed"), request: get },
   CORRUPT: { prepare: phase("corrupt"), request: get },
+  ROLLED_BACK: { prepare: phase("rolledBack"), request: get },
   NEWER_VERSION: { prepare: phase("incompatible"), request: get },
   UPGRADE_PENDING: { prepare: rejecting("UPGRADE_PENDING"), request: put },
   SEALING_KEY_MISSING: {

@@ -125,6 +125,14 @@ function memberAlerts(cluster: KVCluster): Alert[] {
       description: "Its state has diverged from the others', or its disk is damaged.",
     },
     {
+      name: "KVClusterMemberRolledBack",
+      severity: "critical",
+      expression: `${of("kvcluster_rolled_back")} == 1`,
+      after: "0s",
+      summary: `{{ $labels.pod }} of ${title} was rolled back and has stopped serving.`,
+      description: "It lacks committed writes, as after a restore of volume snapshots.",
+    },
+    {
       name: "KVClusterCopiesDiffer",
       severity: "critical",
       expression: `max by (shard) (increase(${undecided}[15m])) > 0`,
