@@ -17,3 +17,20 @@ test("the losses of a recovery are a warning that names their ranges", () => {
   assert.equal(finding?.severity, "warning");
   assert.equal(finding.impact, '"a" to end may have lost its latest writes.');
 });
+
+test("keys without a shard, or with two, are reported", () => {
+  const status = { ...shardsOf({}), move: null };
+  const [range = assert.fail()] = status.ranges;
+  const problemsOf = (...bounds: readonly (readonly [string, string | null])[]) => {
+    const ranges = bounds.map(([key, end]) => {
+      return { ...range, start: { key }, end: end === null ? null : { key: end } };
+    });
+    return findShardProblems({ ...status, ranges })
+      .map(({ message }) => message)
+      .join();
+  };
+  assert.equal(problemsOf(["", "m"], ["m", null]), "");
+  assert.match(problemsOf(["", "m"], ["p", null]), /between "m" and "p"/);
+  assert.match(problemsOf(["", "p"], ["m", null]), /between "p" and "m"/);
+  assert.match(problemsOf(["a", "m"]), /between "" and "a".*between "m" and the end/);
+});

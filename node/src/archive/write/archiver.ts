@@ -45,6 +45,7 @@ export class Archiver {
   readonly hold: WriteHold;
   readonly #setup: ArchiverSetup;
   readonly #beginning: Task;
+  readonly #memory = { hasMatched: false };
   #leadership: Leadership | null = null;
   #former: { readonly leadership: Leadership; readonly endedAtMs: number } | null = null;
   #stopTicks: (() => void) | null = null;
@@ -216,8 +217,10 @@ export class Archiver {
       this.#beginning.runAfter(0, () => beginTimeline(this.#setup, raft.term));
       return;
     }
-    this.#leadership ??= new Leadership({ ...this.#setup, destination }, archive, () =>
-      this.#onGap(),
+    this.#leadership ??= new Leadership(
+      { ...this.#setup, destination, memory: this.#memory },
+      archive,
+      () => this.#onGap(),
     );
     this.#leadership.tick(archive, isHolding);
     this.#leadership.store.tick(() => this.report());
