@@ -5633,8 +5633,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -5720,6 +5721,9 @@ paths:
                 balance:
                   type: boolean
                   description: Enables the balancer (default). If false, ranges move only on request or for a drain
+                clearLosses:
+                  type: boolean
+                  description: If true, empties the list of the latest recovery's `losses`
                 retainMs:
                   type: integer
                   minimum: 0
@@ -6171,8 +6175,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -6745,8 +6750,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -7248,8 +7254,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -7727,8 +7734,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -7908,6 +7916,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -8238,6 +8249,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -8568,6 +8582,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -8898,6 +8915,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -9235,6 +9255,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`

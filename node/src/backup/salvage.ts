@@ -26,6 +26,8 @@ interface Survivor {
   readonly found: Salvaged;
   readonly sharding: ShardState | undefined;
   readonly isDemoted: boolean;
+  /** Whether its data is known to lack writes, although its revision may have passed them. */
+  readonly isRolledBack: boolean;
 }
 
 interface Salvage {
@@ -66,7 +68,10 @@ function encode(survivors: readonly Survivor[]): Salvage {
   const extra = survivors.find((one) => !shards.includes(one));
   if (extra !== undefined)
     throw new Error(`${extra.identity.name} repeats a shard, or isn't in this store: ${advice}`);
-  const torn = finishTransactions(shards.map(({ engine }) => engine));
+  const behind = finishTransactions(shards.map(({ engine }) => engine));
+  const torn = shards.flatMap(({ isRolledBack }, at) =>
+    behind.includes(at) || isRolledBack || shards[0]?.isRolledBack ? at : [],
+  );
   // Nothing shows that the archive has a shard's last writes.
   const outdated = shards.flatMap(({ found }, at) =>
     torn.includes(at) || found.source === "archive" ? at : [],
@@ -132,7 +137,9 @@ function openAll<T>(
     return data.salvage(`${scratch}/${opened.length}`, (engine, found) => {
       const { sharding, demotedAt } = summaryOf(engine).settings;
       const isDemoted = demotedAt !== undefined;
-      return open([...opened, { identity, engine, found, sharding, isDemoted }]);
+      const member = found.source === "member" ? request.members[opened.length] : undefined;
+      const isRolledBack = member?.isRolledBack === true;
+      return open([...opened, { identity, engine, found, sharding, isDemoted, isRolledBack }]);
     });
   };
   return open([]);
