@@ -36,7 +36,8 @@ test("a salvage names every shard that lacks its part of a transaction, and none
     const moments = SHARDS.map(() => random.pick([STEPS, random.integer(0, STEPS)]));
     const engines = moments.map((steps, shard) => {
       const store = new ShardedStore("1", "2");
-      work(store, new Random(seed)).take(steps).toArray();
+      const run = work(store, new Random(seed));
+      for (let step = 0; step < steps; step += 1) run.next();
       return store.shard(shard).engine;
     });
     const named = finishTransactions(engines);
