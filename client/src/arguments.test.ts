@@ -184,6 +184,7 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "admin.role": namedCalls,
   "admin.putRole": [[slot("name", "shop"), slot("body", {}), options]],
   "admin.deleteRole": namedCalls,
+  "admin.hideHistory": [[slot("key", "/red/"), options]],
   "admin.tenants": onlyOptions,
   "admin.shards": onlyOptions,
   "admin.cancelMove": onlyOptions,

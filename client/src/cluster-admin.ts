@@ -385,6 +385,18 @@ export class ClusterAdmin {
   }
 
   /**
+   * Hides the history of a deleted tenant's prefix, so that the next tenant can't read it. Delete
+   * the keys first. Nested tenants, and clients that may read the whole store, aren't affected.
+   *
+   * @example
+   * await client.admin.hideHistory("/red/");
+   */
+  async hideHistory(prefix: string, options: CallOptions = {}): Promise<void> {
+    const path = `/v1/tenants/history?prefix=${encodeKeyQuery(toKey(prefix))}`;
+    await this.#send("DELETE", { path, body: null }, options);
+  }
+
+  /**
    * Returns the recent metrics of all members, such as request rates and fsync times. Members that
    * didn't respond are listed in `silent`. Needs the `admin` verb.
    *

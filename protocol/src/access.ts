@@ -141,6 +141,7 @@ export const policyFileSchema = jsonObject(
   {
     policies: Type.Array(policy, { maxItems: 4096 }),
     quotas: Type.Optional(Type.Array(quota, { maxItems: 64 })),
+    releasedNamespaces: Type.Optional(Type.Array(namespaceSchema, { maxItems: 4096 })),
   },
   { title: "PolicyFile", ...strict },
 );

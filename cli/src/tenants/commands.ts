@@ -163,6 +163,7 @@ export async function remove(
     }
     deleted.leases = await revokeLeases(client, scope);
     await releaseShard(client, prefix);
+    await client.admin.hideHistory(prefix);
   });
   await progress.clear();
   const counts = `${countOf(deleted.users, "user")}, ${countOf(deleted.keys, "key")}`;

@@ -1,16 +1,16 @@
-/** Shows that removing a tenant's user never lets the tenant reach anything new. */
+/** Shows that removing a tenant never lets it, or its successor, reach anything new. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { USER_ISSUER } from "@kvcluster/protocol";
 import { generatePassword } from "../../../client/src/password.ts";
 import { putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
-import { makeApi, until } from "../../testing/api/http/api.ts";
+import { until } from "../../testing/api/http/api.ts";
 import { endpoints, type Sample, startApis } from "../../testing/api/methods.ts";
-import { makeDirectory } from "../../testing/auth/auth.ts";
-import { CERTIFICATE_ISSUER } from "../auth/tokens/verifier.ts";
+import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
 
 const { hash, password } = await generatePassword();
 const red = { passwords: [hash], roles: ["root"], namespace: "red/" };
+
+const named = (name: string) => endpoints.find((one) => one.name === name) ?? assert.fail(name);
 
 const reads: Readonly<Record<string, Sample>> = {
   "GET /v1/kv/{key}": { path: "/v1/kv/a" },
@@ -41,7 +41,7 @@ for (const [what, revocation] of Object.entries(revocations)) {
     const leaks: string[] = [];
     for (const [name, sample] of Object.entries(reads)) {
       await node.send({ method: "PUT", url: "/v1/users/red", payload: red });
-      const endpoint = endpoints.find((one) => one.name === name) ?? assert.fail(name);
+      const endpoint = named(name);
       const [caughtUp, { barriers }] = [Promise.withResolvers<void>(), memory];
       memory.gate = caughtUp.promise;
       const call = node.call(endpoint, `Bearer ${token}`, sample);
@@ -59,32 +59,94 @@ for (const [what, revocation] of Object.entries(revocations)) {
   });
 }
 
-test("a certificate can't rely on its user to confine a policy that would outlast the user", async () => {
-  const grants = [{ prefix: "", verbs: ["read"] }];
-  const everyone = { name: "all", match: { iss: CERTIFICATE_ISSUER, sub: "*" }, grants };
-  const ofUsers = { name: "users", match: { iss: USER_ISSUER, sub: "*" }, grants };
-  const cases = [
-    [red, [everyone], false],
-    [{ roles: [] }, [everyone, { ...ofUsers, namespace: "red/" }], false],
-    [red, [{ ...everyone, namespace: "red/" }], true],
-    [red, [ofUsers], true],
-    [red, [{ ...everyone, grants: [], limits: { watches: 1 } }], true],
-  ] as const;
-  for (const [user, policies, isServed] of cases) {
-    using directory = makeDirectory();
-    const file = directory.write("policies", JSON.stringify({ policies }));
-    await using api = await makeApi(`--auth.policiesFile=${file}`);
-    const { authorizer } = api.auth;
-    const certificate = { commonName: "red", notBeforeMs: 0, notAfterMs: 2 * Date.now() };
-    const mayRead = (key: string): boolean =>
-      authorizer.allows(authorizer.authenticateCertificate(certificate), {
-        verb: "read",
-        ranges: [{ start: Buffer.from(key), end: null }],
-      });
-    await api.send({ method: "PUT", url: "/v1/users/red", payload: user });
-    const worked = mayRead("red/a");
-    await api.send({ method: "DELETE", url: "/v1/users/red" });
-    assert.ok(!(worked && mayRead("blue/a")), "deleting the user has freed its certificate");
-    assert.equal(worked, isServed);
-  }
+const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
+
+test("a lost namespace is stored, and voids its clients' grants until it's released", async () => {
+  using directory = makeDirectory();
+  const own = { name: "red", match: { iss: ISSUER, sub: "red" }, namespace: "red/", grants: [] };
+  const file = directory.write("policies", JSON.stringify({ policies: [own] }));
+  await using node = await startApis(`--auth.policiesFile=${file}`);
+  const { users, userSync } = node.setup.service;
+  const headers = { authorization: node.bearer(grants, "red") };
+  const statusWith = async (policies: object): Promise<number> => {
+    directory.write("policies", JSON.stringify(policies));
+    await node.auth.reload();
+    return (await node.send({ method: "GET", url: "/v1/kv?prefix=", headers })).statusCode;
+  };
+  await users.saveBindings();
+  await until(() => node.auth.authorizer.wantedBindings() === null);
+  const stored = (await userSync.current(1000)).directory;
+  assert.deepEqual([stored.records?.bindings[0]?.namespace, stored.roles], ["red/", []]);
+  const watch = node.call(named("GET /v1/watch"), headers.authorization, {
+    path: "/v1/watch?prefix=",
+  });
+  await watch.head;
+  assert.equal(await statusWith({ policies: [] }), 403);
+  await node.send({ method: "PUT", url: "/v1/kv/red/a", payload: "secret" });
+  assert.match(await watch.read(), /FORBIDDEN/);
+  node.auth.authorizer.setUsers(null);
+  assert.equal(await statusWith({ policies: [] }), 503);
+  node.auth.authorizer.setUsers(stored);
+  assert.equal(await statusWith({ policies: [{ ...own, name: "renamed" }] }), 200);
+  assert.equal(await statusWith({ policies: [], releasedNamespaces: ["red/"] }), 200);
+  assert.deepEqual(node.auth.authorizer.wantedBindings(), []);
 });
+
+function pastReads(key: string, at: number): readonly (readonly [string, Sample])[] {
+  const value = { ...rangeOf(key), revision: BigInt(at) };
+  return [
+    ["GET /v1/kv/{key}", { path: `/v1/kv/${key}?revision=${at}` }],
+    ["GET /v1/kv", { path: `/v1/kv?prefix=${key}&revision=${at}` }],
+    // The next revision is that of the delete.
+    ["GET /v1/watch", { path: `/v1/watch?prefix=${key}&previous=true&revision=${at + 1}` }],
+    ["/etcdserverpb.KV/Range", { message: value }],
+    [
+      "/etcdserverpb.KV/Txn",
+      { message: { success: [{ request: { $case: "requestRange", value } }] } },
+    ],
+  ];
+}
+
+const successions = {
+  "its history is hidden": { method: "DELETE", url: "/v1/tenants/history?prefix=red/" },
+  "its prefix gets a new user": { method: "PUT", url: "/v1/users/next", payload: red },
+} as const;
+
+for (const [what, succession] of Object.entries(successions)) {
+  test(`only a deleted tenant's past looks compacted once ${what}`, async () => {
+    await using node = await startApis();
+    const put = (url: string, payload: string | object) =>
+      node.send({ method: "PUT", url, payload });
+    await put("/v1/users/red", red);
+    await put("/v1/users/inner", { roles: [], namespace: "red/inner/" });
+    for (const key of ["red/inner/a", "red0/a", "red/a"]) await put(`/v1/kv/${key}`, "secret");
+    const inRed = node.bearer(grants, "red", "red/");
+    const swap = () =>
+      node.send({
+        ...{ method: "POST", url: "/v1/txn" },
+        headers: { authorization: inRed, "idempotency-key": "0123456789abcdef" },
+        payload: { success: [{ type: "put", key: "a", value: "c2VjcmV0", returnPrevious: true }] },
+      });
+    const { revision } = (await swap()).json();
+    await node.send({ method: "DELETE", url: "/v1/users/red" });
+    await node.send({ method: "DELETE", url: "/v1/kv/red/a" });
+    await node.send(succession);
+    const onPrefix = node.bearer([{ prefix: "re", verbs: ["read"] }]);
+    for (const [token, key] of [
+      [inRed, "a"],
+      [onPrefix, "red/a"],
+    ] as const) {
+      for (const [name, sample] of pastReads(key, revision)) {
+        const call = node.call(named(name), token, sample);
+        assert.match(`${await call.head} ${await call.read()}`, /compacted/, name);
+      }
+    }
+    assert.equal((await swap()).json().code, "OUTCOME_UNKNOWN");
+    const read = (authorization: string, key: string, at = revision) =>
+      node.send({ method: "GET", url: `/v1/kv/${key}?revision=${at}`, headers: { authorization } });
+    assert.equal((await read(inRed, "a", revision + 1)).statusCode, 404);
+    assert.equal((await read(onPrefix, "red/inner/a")).body, "secret");
+    assert.equal((await read(onPrefix, "red0/a")).body, "secret");
+    assert.equal((await read(node.bearer(grants), "red/a")).body, "secret");
+  });
+}

@@ -7,6 +7,7 @@ import type { ErrorCode, Verb } from "@kvcluster/protocol";
 import type { Authorizer, Directory, KeyRange, Permission } from "../service/index.ts";
 import { ApiError, rangeToJson } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
+import { bindingsAfter } from "./policies/bindings.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
 import {
   allowsEverything,
@@ -90,8 +91,9 @@ function findMissing(identity: VerifiedIdentity, permission: Permission): string
 }
 
 /** Makes a client try another node while this one doesn't know the users. */
-function requireUsers({ rules }: Verifier): void {
+function requireUsers({ rules }: Verifier): Users {
   if (rules.users === undefined) throw usersNotLoaded();
+  return rules.users;
 }
 
 function usersNotLoaded(): ApiError {
@@ -155,6 +157,9 @@ export function createTokenAuthorizer(options: {
       [users, isRecovering] = [directory?.users ?? [], recovers];
       verifier.setRules({ ...verifier.rules, users: directory ? new Users(directory) : undefined });
     },
+    historyFloors: () => requireUsers(verifier).records?.floors ?? [],
+    wantedBindings: () => verifier.rules.bindings?.wanted ?? null,
+    bindingsAfter: (before, after) => bindingsAfter(verifier.rules, before, after),
     rangesOf: ({ grants }, verb) => grants.filter(({ verbs }) => verbs.has(verb)),
     authorizeVerb(identity, verb) {
       if (verb === "admin") this.authorize(identity, [{ verb, ranges: [] }]);

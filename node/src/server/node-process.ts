@@ -172,9 +172,10 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   };
 }
 
-function tick(metrics: Metrics, { tenants }: Service): void {
+function tick(metrics: Metrics, { tenants, users }: Service): void {
   metrics.keepHistory(Date.now());
   tenants.refresh();
+  void users.saveBindings();
 }
 
 function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog | null> {

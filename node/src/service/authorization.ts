@@ -16,6 +16,7 @@ import type {
 } from "@kvcluster/protocol";
 import type { KeySpan } from "../kv/index.ts";
 import type { Directory } from "./users/directory.ts";
+import type { Binding, HistoryFloor } from "./users/records.ts";
 
 /**
  * The keys in [start, end). An `end` of null means the key `start` alone, and an empty `end` means
@@ -105,6 +106,12 @@ export interface Authorizer<I extends Identity = Identity> {
    * Until it has finished, a client with an unknown one gets STARTING too.
    */
   setUsers(directory: Directory | null, isRecovering?: () => boolean): void;
+  /** Returns what is hidden of deleted tenants. @throws ApiError STARTING while it's unknown */
+  historyFloors(): readonly HistoryFloor[];
+  /** Returns the stored bindings as this node's policies change them, or null if they don't. */
+  wantedBindings(): readonly Binding[] | null;
+  /** Returns the bindings to store with a change of the users and roles. */
+  bindingsAfter(before: Directory, after: Directory): readonly Binding[];
   /** Returns a value that changes whenever the token keys, policies, users or roles change. */
   version(): unknown;
   /** Whether an identity has `verb` on at least one key; null: any verb. */

@@ -116,6 +116,7 @@ const samples: Readonly<Record<string, Sample>> = {
   "GET /v1/roles/:name": admin({ method: "GET", url: "/v1/roles/app" }),
   "PUT /v1/roles/:name": admin(json("PUT", "/v1/roles/app", { permissions: [] })),
   "DELETE /v1/roles/:name": admin({ method: "DELETE", url: "/v1/roles/app" }),
+  "DELETE /v1/tenants/history": admin({ method: "DELETE", url: "/v1/tenants/history?prefix=a/" }),
   "GET /v1/backup": admin({ method: "GET", url: "/v1/backup" }),
   "POST /v1/backup/flush": admin({ method: "POST", url: "/v1/backup/flush" }),
   "POST /v1/backup/full": admin({ method: "POST", url: "/v1/backup/full" }),

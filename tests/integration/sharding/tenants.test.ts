@@ -66,6 +66,7 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
     assert.equal((await keysOf(admin, "/copy/k")).length, RED_KEYS);
     assert.equal((await keysOf(admin, "/copy/")).length, RED_KEYS);
 
+    const { revision } = await red.put("/red/k0", "v");
     assert.match((await kv(["tenants", "delete", "red"], { env })).err, /confirm with --yes/);
     const deleted = await kv("tenants delete red --yes --timeout 60s".split(" "), { env });
     assert.equal(deleted.out, `deleted 1 user, ${RED_KEYS + 1} keys and 2 leases\n`, deleted.err);
@@ -78,5 +79,13 @@ test("kv measures, moves, exports and deletes a tenant, but not others", DEADLIN
     assert.doesNotMatch(await run("shards"), /dedicated/);
     assert.doesNotMatch(await run("tenants"), /^red /m);
     assert.match(await run("tenants delete --unlisted /red/ --yes"), /0 keys and 0 leases/);
+
+    // The tenant's shard is then behind the revision up to which its history is hidden.
+    await admin.put("/a", "v");
+    await using successor = await clientOf("red", "--prefix /red/");
+    await assert.rejects(successor.get("/red/k0", { revision }), { code: "REVISION_COMPACTED" });
+    assert.ok(await inner.get("k", { revision }));
+    const [page] = await Array.fromAsync(successor.pages({ prefix: "/red/" }));
+    assert.ok(page && !(await successor.get("/red/k0", { revision: page.revision })));
   });
 });

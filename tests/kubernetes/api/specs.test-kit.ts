@@ -78,6 +78,7 @@ export const fullSpec: JsonObject = {
         },
       },
     ],
+    releasedNamespaces: ["former/"],
     quotas: [{ prefix: "app/", keys: 100_000, bytes: 1_073_741_824 }],
   },
   encryption: { secretName: "my-ring", keyServiceSocket: "/run/kms/socket" },

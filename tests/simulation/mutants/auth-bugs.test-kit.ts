@@ -179,4 +179,34 @@ export const authBugs: readonly Mutant[] = [
       "changed auth rules apply to the next request, even if its token is cached",
     ),
   },
+  {
+    bug: "grants that were given in a namespace apply to the whole store once its policy is gone",
+    seenIn: "KVCluster 0.1.0",
+    edits: [
+      {
+        file: "auth/policies/namespaces.ts",
+        find: "(one) => one !== namespace)",
+        replace: "(one) => one !== (namespace ?? one))",
+      },
+    ],
+    caughtBy: byAuth(
+      `${AUTH}/policies/bindings.test.ts`,
+      "removing a policy, a role, a user, a namespace or a file never adds a permission",
+    ),
+  },
+  {
+    bug: "a new tenant reads the history of a deleted one with its name",
+    seenIn: "KVCluster 0.1.0",
+    edits: [
+      {
+        file: "service/users/users.ts",
+        find: "vacated.filter((prefix) => owned.has(prefix))",
+        replace: "vacated.slice(0, 0)",
+      },
+    ],
+    caughtBy: byAuth(
+      "node/src/api/revocation.test.ts",
+      "only a deleted tenant's past looks compacted once its prefix gets a new user",
+    ),
+  },
 ];

@@ -11,10 +11,16 @@ import {
 } from "@kvcluster/protocol";
 import { type Action, ApiError, type RulesFilter } from "../../service/index.ts";
 import type { VerificationKey } from "../tokens/keys.ts";
-import { type AuthRules, CERTIFICATE_ISSUER } from "../tokens/verifier.ts";
+import { type AuthRules, lostNamespaces } from "../tokens/verifier.ts";
+import { LOGIN_ISSUERS } from "./bindings.ts";
 import { allowsEverything, allowsKey, isPrefixGrant, type KeyGrant, toGrant } from "./grants.ts";
 import { confine } from "./namespaces.ts";
-import { type CompiledPolicy, matchesPolicy, namespacesOfPolicies } from "./policies.ts";
+import {
+  CERTIFICATE_ISSUER,
+  type CompiledPolicy,
+  matchesPolicy,
+  namespacesOfPolicies,
+} from "./policies.ts";
 
 function describeKey({
   name,
@@ -113,13 +119,26 @@ function rolesAllowing(rules: AuthRules, action: Action, claims: Claims | null):
     if (!user) return [];
     const { namespace } = user;
     const scope = [namespace, ...namespacesOfPolicies(rules.policies, match)];
+    const lost = lostNamespaces(rules, { iss: LOGIN_ISSUERS, sub });
     const allowing = user.grants.filter((grant) =>
-      confine([grant], scope).grants.some((one) => allows(one, action)),
+      confine([grant], scope, lost).grants.some((one) => allows(one, action)),
     );
     if (allowing.length === 0) return [];
     const grants = allowing.filter(isPrefixGrant).map(toGrant);
     return [{ name: `(roles of ${sub})`, match, ...(namespace && { namespace }), grants }];
   });
+}
+
+/** Lists the removed rules that still confine their clients, each like a policy without grants. */
+function lostRules({ bindings }: AuthRules, claims: Claims | null): PolicyInForce[] {
+  return (bindings?.lost ?? [])
+    .filter((rule) => claims === null || matchesPolicy(rule, claims))
+    .map(({ name, match, namespace = "" }) => ({
+      name: `(removed ${name})`,
+      match,
+      namespace,
+      grants: [],
+    }));
 }
 
 /** Lists the matching rules. @throws ApiError INVALID_PARAMETER if the issuer is ambiguous */
@@ -130,6 +149,7 @@ export function effectiveRules(
   const claims = as === null ? null : withIssuer(as, rules);
   const issuer = claims?.["iss"];
   const issuers = issuer === undefined ? undefined : [issuer].flat();
+  const lost = claims === null ? [] : lostNamespaces(rules, claims);
   const policies = rules.policies.policies.flatMap((policy): PolicyInForce[] => {
     if (claims !== null && !matchesPolicy(policy, claims)) return [];
     const { name, match, namespace, limits } = policy;
@@ -139,7 +159,7 @@ export function effectiveRules(
         : [userOf(rules, claims)?.namespace, ...namespacesOfPolicies(rules.policies, claims)];
     const grants = policy.grants.filter(
       (grant) =>
-        action === null || confine([grant], scope).grants.some((one) => allows(one, action)),
+        action === null || confine([grant], scope, lost).grants.some((one) => allows(one, action)),
     );
     if (action !== null && grants.length === 0) return [];
     const warning = findUnmatchableReason(policy, rules, issuers);
@@ -153,6 +173,7 @@ export function effectiveRules(
     return [warning === null ? shown : { ...shown, warning }];
   });
   if (action !== null) policies.push(...rolesAllowing(rules, action, claims));
+  else policies.push(...lostRules(rules, claims));
   const keys = rules.keys.filter(
     (key) =>
       (action === null || key.grants === "trusted") && issuers?.includes(key.issuer) !== false,

@@ -20,16 +20,26 @@ export interface Confinement {
  * identity with two different namespaces gets no grants.
  *
  * @param namespaces those of its token, its user and each matching policy; undefined for none
+ * @param required those in which its grants were given, but which may no longer apply. In any other
+ * namespace, or without one, the grants are void.
  */
 export function confine(
   grants: readonly KeyGrant[],
   namespaces: readonly (string | undefined)[],
+  required: readonly string[],
 ): Confinement {
   const [namespace, other] = new Set(namespaces.filter((one) => one !== undefined));
+  const lost = required.find((one) => one !== namespace);
+  if (lost !== undefined) {
+    const remedy = "restore the rule that gave it, or list it in the policies' releasedNamespaces";
+    const conflict = `it has lost its namespace ${JSON.stringify(lost)}: ${remedy}`;
+    return { grants: [], namespace: namespace ?? lost, conflict };
+  }
   if (namespace === undefined) return { grants };
   if (other !== undefined) {
     const names = `${JSON.stringify(namespace)} and ${JSON.stringify(other)}`;
-    return { grants: [], namespace, conflict: `it has two namespaces, ${names}: remove one` };
+    const conflict = `it has two namespaces, ${names}: remove one, and release it`;
+    return { grants: [], namespace, conflict };
   }
   const prefix = Buffer.from(namespace);
   const confined = grants.map(({ start, end, verbs }) => ({

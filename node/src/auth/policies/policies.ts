@@ -17,6 +17,9 @@ import { isJsonObject, type JsonObject } from "../tokens/jws.ts";
 import { compileGrant, findPrefixProblem, type KeyGrant } from "./grants.ts";
 import { createChecker } from "./schema-check.ts";
 
+/** The `iss` that policies match for clients that authenticate with a certificate. */
+export const CERTIFICATE_ISSUER = "client-certificate";
+
 interface ClaimMatcher {
   readonly path: readonly string[];
   readonly exact: ReadonlySet<string>;
@@ -39,6 +42,8 @@ export interface CompiledPolicy {
 export interface PolicySet {
   readonly policies: readonly CompiledPolicy[];
   readonly quotas: readonly Quota[];
+  /** The namespaces that no longer confine their former clients. See bindings.ts. */
+  readonly releasedNamespaces?: readonly string[];
 }
 
 export const noPolicies: PolicySet = { policies: [], quotas: [] };
@@ -82,7 +87,7 @@ function findQuotaProblem({ prefix, keys, bytes }: Quota, before: readonly Quota
   return findPrefixProblem(prefix);
 }
 
-function compilePolicy(policy: Policy): CompiledPolicy {
+export function compilePolicy(policy: Policy): CompiledPolicy {
   const matchers = Object.entries(policy.match).map(([claim, accepted]) =>
     compileMatcher(claim, accepted),
   );
@@ -156,14 +161,14 @@ export function parsePolicies(text: string, source: string): PolicySet {
       throw new AuthConfigurationError(`${source}: policy "${policy.name}": ${problem}`);
     }
   }
-  const { quotas = [] } = document;
+  const { quotas = [], releasedNamespaces = [] } = document;
   for (const [at, quota] of quotas.entries()) {
     const problem = findQuotaProblem(quota, quotas.slice(0, at));
     if (problem !== null) {
       throw new AuthConfigurationError(`${source}: quota "${quota.prefix}": ${problem}`);
     }
   }
-  return { policies: document.policies.map(compilePolicy), quotas };
+  return { policies: document.policies.map(compilePolicy), quotas, releasedNamespaces };
 }
 
 /**
@@ -214,7 +219,10 @@ export function grantsOfPolicies(set: PolicySet, claims: JsonObject): readonly K
 }
 
 /** Returns the namespace of every policy that matches the verified `claims`, for `confine`. */
-export function namespacesOfPolicies(set: PolicySet, claims: JsonObject): readonly string[] {
+export function namespacesOfPolicies(
+  set: Pick<PolicySet, "policies">,
+  claims: JsonObject,
+): readonly string[] {
   return set.policies.flatMap((policy) =>
     policy.namespace !== undefined && matchesPolicy(policy, claims) ? [policy.namespace] : [],
   );

@@ -10,9 +10,11 @@ import {
 } from "@kvcluster/protocol";
 import type { ClientCertificate, Identity } from "../../service/index.ts";
 import { type AuthFailure, reject } from "../failures.ts";
+import { type Bindings, followBindings, LOGIN_ISSUERS, noBindings } from "../policies/bindings.ts";
 import type { KeyGrant } from "../policies/grants.ts";
 import { type Confinement, confine } from "../policies/namespaces.ts";
 import {
+  CERTIFICATE_ISSUER,
   compileClaimGrants,
   grantsOfPolicies,
   limitsOfPolicies,
@@ -45,6 +47,8 @@ export interface AuthRules {
   readonly policies: PolicySet;
   /** Undefined while this node doesn't know the users. */
   readonly users?: Users | undefined;
+  /** The verifier derives these from each change of the policies and the users. */
+  readonly bindings?: Bindings;
   /** Whether some clients may present a certificate instead of a token. Default: false. */
   readonly takesCertificates?: boolean;
   /** The peer secrets. The first one signs the tokens of users, and all verify them. */
@@ -83,9 +87,6 @@ export interface Verifier {
   counters(): VerifierCounters;
 }
 
-/** The `iss` that policies match for clients that authenticate with a certificate. */
-export const CERTIFICATE_ISSUER = "client-certificate";
-
 const kvClaimChecker = createChecker(kvClaimSchema);
 
 /** `Bearer`, in any case (RFC 9110 §11.1), one space or more, then the token. */
@@ -118,43 +119,33 @@ function grantsOfClaim(
   return typeof grants === "string" ? reject("claimsInvalid", `kv: ${grants}`) : grants;
 }
 
-/** Returns the namespace in a token's claims, or undefined if its key isn't trusted to grant. */
-function namespaceOfClaim(
-  claims: JsonObject,
-  key: VerificationKey,
-): string | undefined | AuthFailure {
+/** Returns the namespace in a token's claims, or undefined if it has none. */
+function namespaceOfClaim(claims: JsonObject): string | undefined | AuthFailure {
   const claim = claims[NAMESPACE_CLAIM];
-  if (key.grants !== "trusted" || claim === undefined) return undefined;
+  if (claim === undefined) return undefined;
   if (typeof claim !== "string") return reject("claimsInvalid", `${NAMESPACE_CLAIM}: not a string`);
   const problem = findNamespaceProblem(claim);
   return problem === null ? claim : reject("claimsInvalid", `${NAMESPACE_CLAIM}: ${problem}`);
 }
 
-const UNCONFINED_CERTIFICATE =
-  "its user has a namespace, but a policy for its certificate has none, and would apply to the " +
-  `whole store without the user: give that policy the namespace, or the issuer ${USER_ISSUER}`;
-
-/** Whether a certificate would have grants outside of any namespace if its user were deleted. */
-function isUnconfinedWithoutUser(policies: PolicySet, iss: string, sub: string): boolean {
-  if (iss !== CERTIFICATE_ISSUER) return false;
-  const hasGrants = grantsOfPolicies(policies, { iss, sub }).length > 0;
-  return hasGrants && namespacesOfPolicies(policies, { iss, sub }).length === 0;
+/** Returns the namespaces that removed rules gave to a client with these claims. */
+export function lostNamespaces({ bindings }: AuthRules, claims: JsonObject): readonly string[] {
+  return namespacesOfPolicies({ policies: bindings?.lost ?? [] }, claims);
 }
 
 /**
  * Returns the grants and limits of an identity whose only claims are `iss` and `sub`. A certificate
  * with a user's name also gets all that the user has, as in etcd.
  */
-function compileAccess({ policies, users }: AuthRules, iss: string, sub: string) {
+function compileAccess(rules: AuthRules, iss: string, sub: string) {
+  const { policies, users } = rules;
   const user = users?.get(sub);
   const claims = { iss: user === undefined ? iss : [iss, USER_ISSUER], sub };
   const grants = [...(user?.grants ?? []), ...grantsOfPolicies(policies, claims)];
-  // A namespace for a user's certificate also confines its password, which has the same roles.
-  const anyLogin = user === undefined ? claims : { iss: [CERTIFICATE_ISSUER, USER_ISSUER], sub };
-  const confined = confine(grants, [user?.namespace, ...namespacesOfPolicies(policies, anyLogin)]);
-  const escapes = confined.namespace !== undefined && isUnconfinedWithoutUser(policies, iss, sub);
+  const anyLogin = user === undefined ? claims : { iss: LOGIN_ISSUERS, sub };
+  const namespaces = [user?.namespace, ...namespacesOfPolicies(policies, anyLogin)];
   return {
-    ...(escapes ? { ...confined, grants: [], conflict: UNCONFINED_CERTIFICATE } : confined),
+    ...confine(grants, namespaces, lostNamespaces(rules, anyLogin)),
     limits: limitsOfPolicies(policies, claims),
     ...(user && { user: sub }),
   };
@@ -187,9 +178,14 @@ function identityOfCertificate(certificate: ClientCertificate, rules: AuthRules)
 /** Lists all policies and users with their grants, from which the tenants follow. */
 export function principalsOf(rules: AuthRules): readonly Principal[] {
   const { policies } = rules.policies;
-  const candidatesFor = indexBySubject(policies, [USER_ISSUER, CERTIFICATE_ISSUER]);
+  const candidatesFor = indexBySubject(policies, LOGIN_ISSUERS);
+  const lostFor = indexBySubject(rules.bindings?.lost ?? [], LOGIN_ISSUERS);
   const users = (rules.users?.names ?? []).map((name): Principal => {
-    const own = { ...rules, policies: { ...rules.policies, policies: candidatesFor(name) } };
+    const own = {
+      ...rules,
+      policies: { ...rules.policies, policies: candidatesFor(name) },
+      bindings: { ...noBindings, lost: lostFor(name) },
+    };
     return { ...compileAccess(own, CERTIFICATE_ISSUER, name), kind: "users", name };
   });
   return [...users, ...policies.map((one): Principal => ({ ...one, kind: "policies" }))];
@@ -239,9 +235,14 @@ function verifyToken(
   const ownGrants = grantsOfClaim(parsed.claims, key);
   if ("type" in ownGrants) return ownGrants;
   const grants = [...ownGrants, ...grantsOfPolicies(rules.policies, parsed.claims)];
-  const namespace = namespaceOfClaim(parsed.claims, key);
+  const namespace = namespaceOfClaim(parsed.claims);
   if (typeof namespace === "object") return namespace;
-  const own = confine(grants, [namespace, ...namespacesOfPolicies(rules.policies, parsed.claims)]);
+  const namespaces = namespacesOfPolicies(rules.policies, parsed.claims);
+  // An untrusted key can't choose a namespace, but its token wasn't meant for the whole store.
+  if (namespace !== undefined && key.grants !== "trusted" && !namespaces.includes(namespace)) {
+    return reject("claimsInvalid", `${NAMESPACE_CLAIM}: the key isn't trusted to set it`);
+  }
+  const own = confine(grants, [namespace, ...namespaces], lostNamespaces(rules, parsed.claims));
   const clientLimits = limitsOfPolicies(rules.policies, parsed.claims);
   return { type: "identity", ...about, ...own, limits: clientLimits };
 }
@@ -261,12 +262,17 @@ function use(
   return identity;
 }
 
+function withBindings(rules: AuthRules, before: Bindings = noBindings): AuthRules {
+  const stored = rules.users?.records?.bindings ?? [];
+  return { ...rules, bindings: followBindings(before, rules.policies, stored) };
+}
+
 /** Creates a verifier with the `initial` rules. It's synchronous, since each request calls it. */
 export function createVerifier(initial: AuthRules, limits: VerifierLimits): Verifier {
   const memory = createTokenCache<VerifiedIdentity>(limits.cachedTokensMax);
   const clockSkewMs = limits.clockSkewSeconds * 1000;
   const renewals = new Renewals({ lifetimeMs: limits.loginLifetimeMs, clockSkewMs });
-  let rules = initial;
+  let rules = withBindings(initial);
   let resumed = new WeakMap<VerifiedIdentity, VerifiedIdentity | AuthFailure>();
   let certified = new WeakMap<ClientCertificate, VerifiedIdentity>();
   let cacheHits = 0;
@@ -322,7 +328,7 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
       return rules;
     },
     setRules: (next) => {
-      rules = next;
+      rules = withBindings(next, rules.bindings);
       memory.forgetAll();
       resumed = new WeakMap();
       certified = new WeakMap();

@@ -33,8 +33,10 @@ export class Users {
   readonly #compiled = new Map<string, CompiledUser>();
   /** The highest cost of any user's bcrypt hash, or 0 if there's none. */
   readonly bcryptCost: number;
+  readonly records: Directory["records"];
 
-  constructor({ users, roles }: Directory) {
+  constructor({ users, roles, records }: Directory) {
+    this.records = records;
     this.#stored = new Map(users.map((user) => [user.name, user]));
     this.#roles = new Map(roles.map(({ name, permissions }) => [name, permissions]));
     const hashes = users.flatMap(({ passwordHashes }) => passwordHashes);

@@ -16,8 +16,15 @@ import {
   u64,
   versioned,
 } from "../../codec/index.ts";
-import type { KeySpan } from "../../kv/index.ts";
+import { type KeySpan, prefixEnd, toBound } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
+import {
+  type AccessRecords,
+  BINDINGS_BYTES_MAX,
+  bindingsFormat,
+  NO_RECORDS,
+  recordsFormat,
+} from "./records.ts";
 
 /** Maximum size of the encoded directory. Each change writes all of it to the log. */
 export const DIRECTORY_BYTES_MAX: number = 512 * 1024;
@@ -62,6 +69,7 @@ export interface Directory {
   /** Sorted by name, as are the roles. */
   readonly users: readonly StoredUser[];
   readonly roles: readonly StoredRole[];
+  readonly records?: AccessRecords;
 }
 
 export const EMPTY_DIRECTORY: Directory = { revision: 1, users: [], roles: [] };
@@ -87,8 +95,18 @@ const roleFormat = struct<StoredRole>({
 });
 const directoryFormat: Format<Directory> = versioned(
   1,
-  struct<Directory>({ revision: u64, users: list(userFormat), roles: list(roleFormat) }),
+  struct<Omit<Directory, "records">>({
+    revision: u64,
+    users: list(userFormat),
+    roles: list(roleFormat),
+  }),
 );
+
+/**
+ * The records are stored as a first role, which allows nothing and has a name that no client can
+ * choose. Release 0.1.0 keeps it, so they don't have to wait for a feature version.
+ */
+const RECORDS_ROLE = "\0records";
 
 function checkLimit(count: number, max: number, what: string): void {
   if (count > max) throw new ApiError("TOO_MANY_USERS", `the limit is ${max} ${what}`);
@@ -114,12 +132,36 @@ export function encodeDirectory(directory: Directory): Uint8Array {
   checkGrants(directory);
   const encoded = encode(directoryFormat, directory);
   checkLimit(encoded.length, DIRECTORY_BYTES_MAX, "bytes of users and roles");
-  return encoded;
+  const { records = NO_RECORDS, roles } = directory;
+  if (Object.values(records).every(({ length }) => length === 0)) return encoded;
+  const what = "bytes of namespace bindings: list unused namespaces in releasedNamespaces";
+  checkLimit(encode(bindingsFormat, records.bindings).length, BINDINGS_BYTES_MAX, what);
+  const start = encode(recordsFormat, records);
+  const permissions = [{ start, end: null, reads: false, writes: false }];
+  return encode(directoryFormat, {
+    ...directory,
+    roles: [{ name: RECORDS_ROLE, permissions }, ...roles],
+  });
 }
 
 /** Decodes a directory. @throws DecodeError */
 export function decodeDirectory(encoded: Uint8Array): Directory {
-  return decode(directoryFormat, encoded);
+  const directory = decode(directoryFormat, encoded);
+  const stored = findRole(directory, RECORDS_ROLE)?.permissions[0]?.start;
+  if (stored === undefined) return directory;
+  const roles = directory.roles.filter(({ name }) => name !== RECORDS_ROLE);
+  return { ...directory, roles, records: decode(recordsFormat, stored) };
+}
+
+/** Returns the users' namespaces, and the prefixes that other users may write, as by `toBound`. */
+export function ownedPrefixes({ users, roles }: Directory): ReadonlySet<string> {
+  const held = new Set(users.flatMap((user) => (user.namespace === undefined ? user.roles : [])));
+  const written = roles
+    .flatMap(({ name, permissions }) => (held.has(name) ? permissions : []))
+    .filter((one) => one.writes && one.start.length > 0)
+    .filter((one) => isSameRange(one, { start: one.start, end: prefixEnd(one.start) }));
+  const namespaces = users.flatMap(({ namespace }) => (namespace ? [Buffer.from(namespace)] : []));
+  return new Set([...namespaces, ...written.map(({ start }) => start)].map(toBound));
 }
 
 /** Orders names by their UTF-8 bytes, as etcd does. */

@@ -53,6 +53,7 @@ export class UserSync {
   #copy: UsersCopy | null = null;
   /** When this node sent the last request that shard 0 has responded to. Unused on shard 0. */
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
+  #hasBeenValid = false;
   #isUnreadable = false;
   #isStopped = false;
   #timer: NodeJS.Timeout | undefined;
@@ -87,6 +88,12 @@ export class UserSync {
     const replica = this.#options.node.replica();
     if (replica === null || (replica.stalenessMs() ?? COPY_VALID_MS) >= COPY_VALID_MS) return false;
     return (replica.position().state.settings.usersVersion ?? 0) === this.#copy?.version;
+  }
+
+  /** Whether this node's copy has every change that was acknowledged before the node started. */
+  get hasBeenValid(): boolean {
+    this.#hasBeenValid ||= this.isValid;
+    return this.#hasBeenValid;
   }
 
   /** Whether other nodes reach shard 0 and this one doesn't, so that it may miss changes. */
@@ -162,6 +169,7 @@ export class UserSync {
   async #poll(): Promise<void> {
     if (this.#remote() === null) this.#follow();
     else await this.current(TIMEOUT_MS).catch(tolerate);
+    this.#hasBeenValid ||= this.isValid;
     if (this.#isStopped) return;
     const waitMs = this.#copy === null ? POLL_MS.unloaded : POLL_MS.loaded;
     this.#timer = setTimeout(() => void this.#poll(), waitMs).unref();

@@ -308,6 +308,14 @@ export const authSchema = Type.Object(
       default: [],
       unique: "name",
     }),
+    releasedNamespaces: Type.Optional(
+      list(text("A former `namespace` of a user or a policy.", { max: NAMESPACE_BYTES_MAX }), {
+        description:
+          "Clients that have lost their key namespace are denied until it's listed here. **Their " +
+          "remaining grants then apply to the whole store.** Remove each entry once it has worked.",
+        max: 64,
+      }),
+    ),
     quotas: list(quota, {
       description:
         "How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.",

@@ -193,6 +193,23 @@ export const userRoutes: readonly Route[] = [
     },
   }),
   route({
+    method: "DELETE",
+    url: "/v1/tenants/history",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Hide a deleted tenant's history from clients that can't read the whole store",
+      querystring: { prefix: Type.String({ description: "The tenant's prefix. Required" }) },
+      response: { 204: noContent("The history is hidden") },
+    },
+    handler: async ({ caller, service, query: { prefix } }) => {
+      if (!prefix) throw new ApiError("INVALID_PARAMETER", "set prefix to the tenant's prefix");
+      const entry = { action: "hideHistory", about: { prefix } };
+      await service.users.change(caller, { ...entry, edit: (before) => before, hides: prefix });
+      return deleted;
+    },
+  }),
+  route({
     method: "GET",
     url: "/v1/roles",
     access: "admin",

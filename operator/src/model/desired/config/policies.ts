@@ -5,7 +5,12 @@
  * The schema allows some policies that a node rejects (node/src/auth/policies/policies.ts). A node
  * doesn't start with such a file, so these policies are omitted and reported.
  */
-import { type Policy, type PolicyFile, USER_ISSUER } from "@kvcluster/protocol";
+import {
+  findNamespaceProblem,
+  type Policy,
+  type PolicyFile,
+  USER_ISSUER,
+} from "@kvcluster/protocol";
 import type { KVCluster, PolicySpec, UserSpec } from "../../api/types.ts";
 import type { DesiredInputs } from "../inputs.ts";
 
@@ -120,7 +125,11 @@ export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
   const issuers = issuer.type === "known" ? issuer.issuers : [];
   const own = issuers.length > 1 ? issuers : (issuers[0] ?? null);
   const quotas = spec.auth.quotas.filter(hasUsablePrefix);
+  const releasedNamespaces = spec.auth.releasedNamespaces?.filter(
+    (one) => !findNamespaceProblem(one),
+  );
   return {
+    ...(releasedNamespaces?.length ? { releasedNamespaces } : {}),
     ...(quotas.length === 0 ? {} : { quotas }),
     policies: spec.auth.policies
       .filter((policy) => policyError(policy) === null)
