@@ -19,10 +19,13 @@ export function environmentWith(memoryMiB: number): Readonly<Record<string, stri
   const resources = { limits: { memory: `${memoryMiB}Mi` } };
   const variables = container(inputsWith({ resources }))["env"] as Variable[];
   const options = variables.find(({ name }) => name === "NODE_OPTIONS")?.value;
+  const percent = /percentage=(\S+)/.exec(options ?? "")?.[1] ?? assert.fail("no heap limit");
+  // These nodes have no control group, so pass the sizes that Node would derive from one.
+  const [oldMiB, semiMiB] = [(memoryMiB * Number(percent)) / 100, memoryMiB / 128].map(Math.ceil);
   return {
     ...allocator(),
     KVCLUSTER_MEMORY_BYTES: `${memoryMiB * MIB}`,
-    NODE_OPTIONS: options ?? assert.fail("the operator sets no limit of the heap"),
+    NODE_OPTIONS: `--max-old-space-size=${oldMiB} --max-semi-space-size=${semiMiB}`,
   };
 }
 

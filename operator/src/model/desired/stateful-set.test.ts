@@ -36,7 +36,7 @@ test("an operator upgrade restarts no pods of unchanged clusters", () => {
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "25931d0c6a4954a1", disabled: "c8f626fe2463eeb0" }, reported);
+  assert.deepEqual(now, { operator: "fd754cf870371779", disabled: "dbcf93214fe39f73" }, reported);
 });
 
 test("the StatefulSet starts pods in parallel, leaves restarts to the planner and retains claims", () => {
@@ -82,12 +82,18 @@ test("a node learns its name and addresses from its pod", () => {
   assert.equal(valueAt(first, "valueFrom", "fieldRef", "fieldPath"), "metadata.name");
 });
 
+test("an in-place resize restarts the node for memory, but not for CPU", () => {
+  assert.deepEqual(container(inputsWith())["resizePolicy"], [
+    { resourceName: "cpu", restartPolicy: "NotRequired" },
+    { resourceName: "memory", restartPolicy: "RestartContainer" },
+  ]);
+});
+
 test("V8's heap size is derived from the memory limit, and left to V8 without one", () => {
   const heap = (memory: string): unknown =>
     env({ resources: { limits: { memory } } })["NODE_OPTIONS"];
-  assert.equal(heap("4Gi"), "--max-old-space-size=1536 --max-semi-space-size=16");
-  assert.equal(heap("1G"), "--max-old-space-size=357 --max-semi-space-size=14");
-  assert.equal(heap("256Mi"), "--max-old-space-size=96 --max-semi-space-size=4");
+  assert.equal(heap("4Gi"), "--max-old-space-size-percentage=37.5");
+  assert.equal(heap("256Mi"), heap("4Gi"));
   assert.equal("NODE_OPTIONS" in env({ resources: { limits: { cpu: "1" } } }), false);
 });
 

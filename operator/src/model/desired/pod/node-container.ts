@@ -1,7 +1,6 @@
 /** The container of a node: environment, ports, probes and how it is stopped. */
 import type { KVCluster } from "../../api/types.ts";
 import { memberAddresses, NAME_VARIABLE, NODE_CONTAINER, paths, ports } from "../../names.ts";
-import { bytesOf } from "../../quantity.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import type { JsonObject } from "../json.ts";
 import { schemeOf, tlsEnvironment } from "../tls.ts";
@@ -15,22 +14,14 @@ const preStopCommand = ["node", "/app/node/dist/pre-stop.js"];
  * (`storage.heapBytes`). The rest is for RocksDB's caches, sockets and Buffers.
  */
 const HEAP_SHARE = 3 / 8;
-/** V8's semi-space size (a third of the young generation) as a share of the memory limit. */
-const SEMI_SPACE_SHARE = 1 / 64;
-const SEMI_SPACE_MIB_MAX = 16;
-const MEBIBYTE = 1024 * 1024;
 
-/** Returns the V8 heap options for a memory limit. Without a limit, V8's defaults apply. */
+/**
+ * Returns the V8 heap options. Without a memory limit, V8's defaults apply. They have no absolute
+ * size, because an in-place resize keeps the environment. V8 sizes the young generation by itself.
+ */
 function heapLimit(limit: string | undefined): readonly JsonObject[] {
-  const bytes = limit === undefined ? null : bytesOf(limit);
-  if (bytes === null) return [];
-  const partOf = (share: number): number => Math.floor((bytes * share) / MEBIBYTE);
-  const semiSpaceMiB = Math.min(SEMI_SPACE_MIB_MAX, partOf(SEMI_SPACE_SHARE));
-  const flags = [
-    `--max-old-space-size=${partOf(HEAP_SHARE)}`,
-    `--max-semi-space-size=${semiSpaceMiB}`,
-  ];
-  return [{ name: "NODE_OPTIONS", value: flags.join(" ") }];
+  if (limit === undefined) return [];
+  return [{ name: "NODE_OPTIONS", value: `--max-old-space-size-percentage=${100 * HEAP_SHARE}` }];
 }
 
 const ownName: JsonObject = {
@@ -105,6 +96,12 @@ export function buildNodeContainer(inputs: DesiredInputs): JsonObject {
         : []),
     ],
     ...probes,
+    // A node sizes its heaps and caches when it starts. The kubelet stops it with the preStop hook
+    // before the limit changes. The pod stays, so an autoscaler has no reason to resize it again.
+    resizePolicy: [
+      { resourceName: "cpu", restartPolicy: "NotRequired" },
+      { resourceName: "memory", restartPolicy: "RestartContainer" },
+    ],
     lifecycle: { preStop: { exec: { command: preStopCommand } } },
     volumeMounts: volumeMounts(inputs),
   };
