@@ -35,6 +35,10 @@ owners needs delete where the admission plugin OwnerReferencesPermissionEnforcem
 - apiGroups: [""]
   resources: [pods/eviction]
   verbs: [create]
+# Read before a pod is restarted while a quota is full, to check that its replacement fits.
+- apiGroups: [""]
+  resources: [resourcequotas]
+  verbs: [list]
 # Grown, owned, and deleted when their node is no member any more. Created: the first one of a
 # restore or a recovery.
 - apiGroups: [""]

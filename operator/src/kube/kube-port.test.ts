@@ -379,7 +379,10 @@ test("an uncached observation lists the StatefulSet, Services, pods and claims f
       request.reply(200, wireObject(request.path.split("/").at(-1) ?? "", "1"));
     } else request.reject(404, "NotFound");
   }
+  const dryRun = await bench.server.next(({ method }) => method === "POST");
+  dryRun.reject(403, "Forbidden");
   const view = await looking;
+  assert.match(view.replacementError ?? "", /said Forbidden/);
   assert.deepEqual(paths.filter((path) => path.includes("/secrets")).sort(), [
     `/api/v1/${SHOP}/secrets/store-auth`,
     `/api/v1/${SHOP}/secrets/store-ca`,

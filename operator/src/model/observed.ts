@@ -410,6 +410,8 @@ export interface Observed {
   readonly pods: readonly ObservedPod[];
   /** The pods that the StatefulSet can't create, by ascending ordinal. */
   readonly rejectedPods: readonly RejectedPod[];
+  /** Why the API server would reject the replacement of a pod. Only a fresh read finds that out. */
+  readonly replacementError?: string;
   /** All volume claims. The planner moves those that nodes don't mount to `inactiveClaims`. */
   readonly claims: readonly ObservedClaim[];
   readonly inactiveClaims?: readonly ObservedClaim[];

@@ -3,10 +3,20 @@ import type { Action, StoreAction } from "../model/index.ts";
 import { actionKey, type Held, heldBy, isBlocked, isStoreAction } from "./action-kinds.ts";
 import type { Decision } from "./decision.ts";
 import { type Attempts, describeAction, type Failure } from "./failure.ts";
-import type { KubePort, MembersPort, StoreAccess } from "./ports.ts";
+import type { KubePort, MembersPort, ReconcileOptions, StoreAccess } from "./ports.ts";
 import type { StatusWriter } from "./status-writer.ts";
 
-export interface ActionRunnerOptions {
+/**
+ * A pass starts no action after this long. Otherwise one namespace's slow webhooks could hold a
+ * worker until the operator fails its liveness probe.
+ */
+const PASS_MS_MAX = 120_000;
+
+class PassTimeout extends Error {
+  readonly code = "timeout";
+}
+
+export interface ActionRunnerOptions extends Pick<ReconcileOptions, "clock"> {
   readonly kube: KubePort;
   readonly members: MembersPort;
   readonly decision: Decision;
@@ -16,6 +26,7 @@ export interface ActionRunnerOptions {
 
 export class ActionRunner {
   readonly #options: ActionRunnerOptions;
+  readonly #endsAt: number;
   readonly #tried = new Set<string>();
   readonly #done: string[] = [];
   /** The failed actions that didn't stop the rest of the reconcile. */
@@ -26,6 +37,7 @@ export class ActionRunner {
 
   constructor(options: ActionRunnerOptions) {
     this.#options = options;
+    this.#endsAt = options.clock.now() + PASS_MS_MAX;
   }
 
   /** Short descriptions of the executed actions, in order. */
@@ -73,6 +85,8 @@ export class ActionRunner {
   }
 
   async #execute(action: Action, access: StoreAccess | null): Promise<void> {
+    if (this.#options.clock.now() > this.#endsAt)
+      throw new PassTimeout("earlier requests were too slow; the next pass continues");
     if (isStoreAction(action)) return await this.#askStore(action, known(access));
     if (action.type === "deleteClaim") await this.#proveNoMember(action.member, known(access));
     if (lasting.has(action.type)) this.#hasChangedMuch = true;

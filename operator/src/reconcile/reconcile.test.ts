@@ -417,3 +417,15 @@ test("the users are updated after the other actions, even if one of those fails"
     ["store addMember", "store updateUsers"],
   );
 });
+
+test("a pass with slow requests ends early, so that it can't hold a worker", async () => {
+  const ports = new Ports();
+  let now = 0;
+  ports.execute = async () => {
+    now += 70_000;
+  };
+  const parts = partsOf(ports, always(apply("Service"), apply("ConfigMap"), apply("CronJob")));
+  const result = await reconcile({ ...parts, clock: { now: () => now } }, key);
+  assert.ok(result.type === "reconciled");
+  assert.deepEqual([result.done.length, result.failures[0]?.code], [2, "timeout"]);
+});

@@ -84,7 +84,14 @@ export class Pass {
     this.#options = options;
     this.#decision = decision;
     this.#writer = new StatusWriter({ kube, clock, operatorClass, decision, attempts });
-    this.#runner = new ActionRunner({ kube, members, decision, attempts, writer: this.#writer });
+    this.#runner = new ActionRunner({
+      kube,
+      members,
+      clock,
+      decision,
+      attempts,
+      writer: this.#writer,
+    });
   }
 
   async run(): Promise<ReconcileResult> {

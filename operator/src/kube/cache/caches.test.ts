@@ -304,3 +304,19 @@ test("stopping the caches ends every watch and leaves no timer", async (t) => {
   await bench.ended;
   assert.deepEqual(bench.clock.waiting, []);
 });
+
+test("an oversized object fails only its own cluster", async (t) => {
+  const bench = await start(t);
+  const specs = {
+    deep: JSON.parse(`${"[".repeat(100)}${"]".repeat(100)}`),
+    long: Array(3000).fill(0),
+    large: Array(300).fill(Array(300).fill(0)),
+  };
+  const oversized = Object.entries(specs).map(([name, spec]) => ({ ...child(name, name), spec }));
+  await fill(bench, { services: [...oversized, child("store")] });
+  await until(() => bench.caches.hasSynced);
+  assert.equal(bench.caches.childrenOf(KEY).length, 1);
+  for (const name of Object.keys(specs)) {
+    assert.throws(() => bench.caches.childrenOf({ ...KEY, name }), /make it smaller/);
+  }
+});

@@ -13,6 +13,7 @@ import type { ClusterKey } from "../../reconcile/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
 import { at, type LiveObject, labelOf, textOf } from "../client/decode-json.ts";
 import type { KubeError } from "../client/kube-error.ts";
+import { requireWhole } from "../client/oversized.ts";
 import { type Resource, resources } from "../client/resources.ts";
 import { type KubeClock, pause } from "../clock.ts";
 import { MonitoringKinds } from "./monitoring-kinds.ts";
@@ -228,5 +229,5 @@ function ownedBy(
   label: string,
   objects: readonly LiveObject[],
 ): readonly LiveObject[] {
-  return objects.filter((object) => labelOf(object, label) === key.name);
+  return objects.filter((object) => labelOf(object, label) === key.name).map(requireWhole);
 }

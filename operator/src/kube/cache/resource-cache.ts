@@ -42,7 +42,7 @@ export class ResourceCache {
     const selector = labelSelector === undefined ? {} : { labelSelector };
     this.#parts = (namespaces.length === 0 ? [null] : namespaces).map((namespace) => {
       const store = new ObjectStore(onChange, isChange);
-      const scope = { resource, namespace, ...selector };
+      const scope = { resource, namespace, isShared: true, ...selector };
       return { store, reflector: new Reflector({ ...rest, scope, store }) };
     });
   }

@@ -4,8 +4,9 @@
  */
 import { FIELD_MANAGER, type KubeObject } from "../../model/index.ts";
 import type { KubeConnection, KubeRequest } from "./connection.ts";
-import { decodeObject, isRecord, type LiveObject } from "./decode-json.ts";
-import { isKubeError, KubeError } from "./kube-error.ts";
+import type { LiveObject } from "./decode-json.ts";
+import { isKubeError } from "./kube-error.ts";
+import { decodeItem } from "./page-list.ts";
 import { pathOf, type Resource, resourceOf, resources } from "./resources.ts";
 
 export interface ObjectKey {
@@ -95,11 +96,12 @@ export async function createObject(
 export async function validateObject(
   connection: KubeConnection,
   object: KubeObject,
+  options: CallOptions = {},
 ): Promise<void> {
   const path = pathOf(resourceOf(object), { namespace: object.metadata.namespace });
   const query = { fieldManager: FIELD_MANAGER, dryRun: "All" };
   try {
-    await connection.request({ method: "POST", path, query, body: object });
+    await connection.request({ method: "POST", path, query, body: object, ...options });
   } catch (error) {
     if (!isKubeError(error, "alreadyExists")) throw error;
   }
@@ -190,12 +192,5 @@ export async function evictPod(
 }
 
 function decode(resource: Resource, response: unknown): LiveObject {
-  try {
-    if (!isRecord(response)) throw new TypeError("the response is not an object");
-    return decodeObject(response, resource);
-  } catch (cause) {
-    throw new KubeError("malformed", `malformed ${resource.kind} in a response`, {
-      cause,
-    });
-  }
+  return decodeItem({ resource }, response);
 }

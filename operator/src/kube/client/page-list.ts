@@ -2,6 +2,7 @@
 import type { KubeConnection } from "./connection.ts";
 import { at, decodeObject, type LiveObject, listOf, textOf } from "./decode-json.ts";
 import { KubeError } from "./kube-error.ts";
+import { isOversized, placeholderOf, requireWhole } from "./oversized.ts";
 import { pathOf, type Resource } from "./resources.ts";
 
 export interface ListScope {
@@ -11,6 +12,8 @@ export interface ListScope {
   readonly labelSelector?: string;
   /** A selector such as `metadata.name=NAME`, which reads one object with only list permission. */
   readonly fieldSelector?: string;
+  /** Whether an oversized object becomes a placeholder, instead of failing the whole list. */
+  readonly isShared?: boolean;
 }
 
 export interface ListOptions {
@@ -65,12 +68,17 @@ export function selectorOf(scope: ListScope): Readonly<Record<string, string>> {
   };
 }
 
-/** Decodes one object of a list or a watch. @throws KubeError malformed */
-export function decodeItem(scope: ListScope, item: unknown): LiveObject {
+/** Decodes one object of a response, a list or a watch. @throws KubeError malformed */
+export function decodeItem(
+  scope: Pick<ListScope, "resource" | "isShared">,
+  item: unknown,
+): LiveObject {
+  let object: LiveObject;
   try {
-    return decodeObject(item, scope.resource);
+    object = decodeObject(isOversized(item) ? placeholderOf(item) : item, scope.resource);
   } catch (cause) {
-    const what = `malformed ${scope.resource.kind} in a list or watch`;
+    const what = `malformed ${scope.resource.kind} in a response`;
     throw new KubeError("malformed", what, { cause });
   }
+  return scope.isShared === true ? object : requireWhole(object);
 }

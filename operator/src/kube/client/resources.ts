@@ -42,6 +42,7 @@ export const resources: Readonly<Record<ResourceName, Resource>> = {
   kvRestore: resource(`${API_GROUP}/${API_VERSION}`, "KVRestore", "kvrestores"),
   statefulSet: resource("apps/v1", "StatefulSet", "statefulsets"),
   pod: resource("v1", "Pod", "pods"),
+  resourceQuota: resource("v1", "ResourceQuota", "resourcequotas"),
   claim: resource("v1", "PersistentVolumeClaim", "persistentvolumeclaims"),
   service: resource("v1", "Service", "services"),
   configMap: resource("v1", "ConfigMap", "configmaps"),

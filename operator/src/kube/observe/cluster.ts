@@ -32,6 +32,7 @@ import {
   recordOf,
 } from "../client/decode-json.ts";
 import { readObject } from "../client/objects.ts";
+import { requireWhole } from "../client/oversized.ts";
 import { listObjects } from "../client/page-list.ts";
 import { type Resource, resources } from "../client/resources.ts";
 import { readCertificates } from "../secrets/certificate-secrets.ts";
@@ -42,6 +43,7 @@ import { readCertManager } from "./certificate-resource.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 import { readRejections } from "./rejected-pods.ts";
+import { tryReplacement } from "./replacement-pod.ts";
 import { readResize } from "./resize.ts";
 import { observePlanPod, observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 import { observeRelatives } from "./shards.ts";
@@ -90,6 +92,10 @@ export async function observeCluster(
   };
   const unmanagedClaims =
     mode === "cached" ? [] : await findUnmanagedClaims(connection, cluster, volumes);
+  // Every plan that stops a pod is made again on a fresh read.
+  const nodePods = raw.pods.filter(({ metadata }) => pods.some(({ uid }) => uid === metadata.uid));
+  const replacementError =
+    mode === "cached" ? null : await tryReplacement(connection, raw.statefulSet, nodePods);
   return {
     cluster,
     ...(await observeRelatives(parts, cluster, mode)),
@@ -102,6 +108,7 @@ export async function observeCluster(
     statefulSet,
     pods: pods.sort((a, b) => a.ordinal - b.ordinal),
     rejectedPods,
+    ...(replacementError === null ? {} : { replacementError }),
     claims: claims.toSorted((a, b) => a.ordinal - b.ordinal),
     restorePod: observeRestorePod(cluster, raw.pods),
     planPod: observePlanPod(cluster, raw.pods),
@@ -129,10 +136,11 @@ async function readClaims(
 }
 
 /** Returns a cluster's KVRestores, oldest first. One that is being deleted counts as canceled. */
-function restoresOf({ metadata }: KVCluster, all: readonly unknown[]): readonly KVRestore[] {
+function restoresOf({ metadata }: KVCluster, all: readonly LiveObject[]): readonly KVRestore[] {
   return all
+    .filter((one) => at(one, "spec", "cluster") === metadata.name)
+    .map<unknown>(requireWhole)
     .filter(isKVRestore)
-    .filter(({ spec }) => spec.cluster === metadata.name)
     .filter((restore) => restore.metadata.deletionTimestamp === undefined)
     .sort(
       ({ metadata: a }, { metadata: b }) =>
@@ -173,7 +181,7 @@ async function readFresh(
     readObject(connection, { resource: resources.statefulSet, key }),
     list(resources.pod),
     list(resources.claim),
-    listObjects(connection, { resource: resources.kvRestore, namespace }),
+    listObjects(connection, { resource: resources.kvRestore, namespace, isShared: true }),
     readServices(connection, cluster),
   ]);
   // A StatefulSet that lost our label counts as missing, so the next apply restores the label.

@@ -18,6 +18,7 @@ import type { KubeConnection } from "../client/connection.ts";
 import { type LiveObject, labelOf } from "../client/decode-json.ts";
 import { KubeError } from "../client/kube-error.ts";
 import { readObject } from "../client/objects.ts";
+import { requireWhole } from "../client/oversized.ts";
 import { listObjects } from "../client/page-list.ts";
 import { type Resource, resources } from "../client/resources.ts";
 import { observeClaim } from "./claim.ts";
@@ -26,7 +27,7 @@ import { observePod } from "./pod.ts";
 /** Decodes a live KVCluster. @throws KubeError malformed if it violates the checked CRD schema */
 export function decodeCluster(live: LiveObject | null): KVCluster | null {
   if (live === null) return null;
-  const decoded = decodeKVCluster(live);
+  const decoded = decodeKVCluster(requireWhole(live));
   if (decoded.type === "cluster") return decoded.cluster;
   const { namespace, name } = live.metadata;
   throw new KubeError("malformed", `KVCluster ${namespace}/${name}: ${decoded.why}`);
@@ -82,7 +83,7 @@ async function readShards(
   const list = (resource: Resource, labelSelector: string) =>
     listObjects(connection, { resource, namespace, labelSelector });
   const [clusters, sets, pods, claims] = await Promise.all([
-    listObjects(connection, { resource: resources.kvCluster, namespace }),
+    listObjects(connection, { resource: resources.kvCluster, namespace, isShared: true }),
     list(resources.statefulSet, `${CLUSTER_LABEL} in (${names.join()})`),
     list(resources.pod, ofPods),
     list(resources.claim, ofPods),

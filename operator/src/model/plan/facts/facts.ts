@@ -80,7 +80,7 @@ export interface Facts {
   readonly updateRevision: string | null;
   /** When pods were getting private keys from a Secret that has since been deleted, or null. */
   readonly formerKeys: ObservedCertificates["formerKeys"] | null;
-  /** Why a pod that starts now would hang or fail. */
+  /** Why a pod that starts now would be rejected, hang or fail. No serving pod is stopped then. */
   readonly startErrors: readonly string[];
   /** Desired replicas of the StatefulSet. */
   readonly replicas: number;
@@ -143,7 +143,7 @@ export function factsOf(observed: Observed): Facts {
     rejectedPods: observed.rejectedPods,
     updateRevision: revisionOf(statefulSet),
     formerKeys: observed.certificates?.formerKeys ?? null,
-    startErrors: startErrors(observed),
+    startErrors: startErrors(observed).concat(observed.replacementError ?? []),
     replicas: recovery === null ? replicasOf(observed, store, wanted) : 0,
     whenDeleted: appliedRetention(observed),
     storageMove,

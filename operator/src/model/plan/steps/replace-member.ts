@@ -83,6 +83,9 @@ function whyNotYet(facts: Facts, { member, loss, why }: LostMember): StepResult 
     message: `${why}; ${what}`,
   });
   if (!facts.spec.repair.enabled) return blocked("spec.repair.enabled is false");
+  if (member.isHealthy && facts.startErrors.length > 0) {
+    return blocked(`a new pod wouldn't start: ${facts.startErrors.join("; ")}`);
+  }
   const due = replaceableAt(facts, member);
   if (loss.data !== "atRisk" && facts.now < due) {
     return waiting(`it will be replaced unless it recovers by ${formatTime(due)}`);

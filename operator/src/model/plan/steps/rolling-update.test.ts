@@ -207,3 +207,11 @@ test("a pod whose claim is being deleted isn't restarted, since its data would b
   const reported = runStep(rollingUpdate, { podChanges: { 1: old }, claimChanges });
   assert.match(String(reported), /^wait Rolling: .*volume claim data-demo-1 was deleted/);
 });
+
+test("no pod is stopped, and no leader changed, while a new pod would be rejected", () => {
+  for (const podChanges of [allOld, { 0: old }]) {
+    const outcome = runSteps(factsOf({ ...observe({ podChanges }), replacementError: "too big" }));
+    assert.equal(outcome.act, null);
+    assert.match(JSON.stringify(outcome.pending), /RollFailing.*too big/);
+  }
+});
