@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: kvrestores.kvcluster.io
   annotations:
-    kvcluster.io/crd-schema-version: "1"
+    kvcluster.io/crd-schema-version: "2"
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
 spec:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 44ed7a8e0411fdac41950cc773e0ad97
+# chart 55da2bb8b4413a0bdd6f16d203b5b508
 ---
 apiVersion: v1
 kind: Namespace
@@ -50,7 +50,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
     app.kubernetes.io/part-of: kvcluster
   annotations:
-    kvcluster.io/crd-schema-version: "1"
+    kvcluster.io/crd-schema-version: "2"
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
@@ -303,7 +303,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
     app.kubernetes.io/part-of: kvcluster
   annotations:
-    kvcluster.io/crd-schema-version: "1"
+    kvcluster.io/crd-schema-version: "2"
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
@@ -1411,6 +1411,16 @@ spec:
                         required:
                           - name
                           - grants
+                    releasedNamespaces:
+                      type: array
+                      description: Clients that have lost their key namespace are denied until it's listed here. **Their remaining grants then apply to the whole store.** Remove each entry once it has worked.
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: A former `namespace` of a user or a policy.
+                        minLength: 1
+                        maxLength: 128
                     quotas:
                       type: array
                       description: How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.
@@ -3117,6 +3127,12 @@ rules:
       - pods/eviction
     verbs:
       - create
+  - apiGroups:
+      - ""
+    resources:
+      - resourcequotas
+    verbs:
+      - list
   - apiGroups:
       - ""
     resources:

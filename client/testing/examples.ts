@@ -198,6 +198,9 @@ async () => {
 await client.admin.deleteRole("shop");
 },
 async () => {
+await client.admin.hideHistory("/red/");
+},
+async () => {
 console.log(await client.admin.history({ everyMs: 120_000 }));
 },
 async () => {

@@ -5025,6 +5025,49 @@ paths:
             application/problem+json:
               schema:
                 $ref: "#/components/schemas/Problem"
+  /v1/tenants/history:
+    delete:
+      operationId: deleteV1TenantsHistory
+      summary: Hide a deleted tenant's history from clients that can't read the whole store
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: string
+          in: query
+          name: prefix
+          required: false
+          description: The tenant's prefix. Required
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "204":
+          description: The history is hidden
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
   /v1/roles:
     get:
       operationId: getV1Roles

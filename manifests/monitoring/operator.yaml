@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 44ed7a8e0411fdac41950cc773e0ad97
+# chart 55da2bb8b4413a0bdd6f16d203b5b508
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: kvrestores.kvcluster.io
   annotations:
-    kvcluster.io/crd-schema-version: "1"
+    kvcluster.io/crd-schema-version: "2"
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
     helm.sh/resource-policy: keep

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: kvclusters.kvcluster.io
   annotations:
-    kvcluster.io/crd-schema-version: "1"
+    kvcluster.io/crd-schema-version: "2"
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
     helm.sh/resource-policy: keep
@@ -1116,6 +1116,16 @@ spec:
                         required:
                           - name
                           - grants
+                    releasedNamespaces:
+                      type: array
+                      description: Clients that have lost their key namespace are denied until it's listed here. **Their remaining grants then apply to the whole store.** Remove each entry once it has worked.
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: A former `namespace` of a user or a policy.
+                        minLength: 1
+                        maxLength: 128
                     quotas:
                       type: array
                       description: How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.

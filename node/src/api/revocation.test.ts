@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { generatePassword } from "../../../client/src/password.ts";
 import { putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
 import { until } from "../../testing/api/http/api.ts";
-import { endpoints, type Sample, startApis } from "../../testing/api/methods.ts";
+import { endpoints, type Sample, type TestNode, startApis } from "../../testing/api/methods.ts";
 import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
 
 const { hash, password } = await generatePassword();
@@ -107,46 +107,45 @@ function pastReads(key: string, at: number): readonly (readonly [string, Sample]
   ];
 }
 
-const successions = {
-  "its history is hidden": { method: "DELETE", url: "/v1/tenants/history?prefix=red/" },
-  "its prefix gets a new user": { method: "PUT", url: "/v1/users/next", payload: red },
-} as const;
-
-for (const [what, succession] of Object.entries(successions)) {
-  test(`only a deleted tenant's past looks compacted once ${what}`, async () => {
-    await using node = await startApis();
-    const put = (url: string, payload: string | object) =>
-      node.send({ method: "PUT", url, payload });
-    await put("/v1/users/red", red);
-    await put("/v1/users/inner", { roles: [], namespace: "red/inner/" });
-    for (const key of ["red/inner/a", "red0/a", "red/a"]) await put(`/v1/kv/${key}`, "secret");
-    const inRed = node.bearer(grants, "red", "red/");
-    const swap = () =>
-      node.send({
-        ...{ method: "POST", url: "/v1/txn" },
-        headers: { authorization: inRed, "idempotency-key": "0123456789abcdef" },
-        payload: { success: [{ type: "put", key: "a", value: "c2VjcmV0", returnPrevious: true }] },
-      });
-    const { revision } = (await swap()).json();
-    await node.send({ method: "DELETE", url: "/v1/users/red" });
-    await node.send({ method: "DELETE", url: "/v1/kv/red/a" });
-    await node.send(succession);
-    const onPrefix = node.bearer([{ prefix: "re", verbs: ["read"] }]);
-    for (const [token, key] of [
-      [inRed, "a"],
-      [onPrefix, "red/a"],
-    ] as const) {
-      for (const [name, sample] of pastReads(key, revision)) {
-        const call = node.call(named(name), token, sample);
-        assert.match(`${await call.head} ${await call.read()}`, /compacted/, name);
-      }
+/** Deletes a tenant, sends a request, and checks that only the tenant's past looks compacted. */
+async function assertHiddenAfter(succession: Parameters<TestNode["send"]>[0]): Promise<void> {
+  await using node = await startApis();
+  const put = (url: string, payload: string | object) => node.send({ method: "PUT", url, payload });
+  await put("/v1/users/red", red);
+  await put("/v1/users/inner", { roles: [], namespace: "red/inner/" });
+  for (const key of ["red/inner/a", "red0/a", "red/a"]) await put(`/v1/kv/${key}`, "secret");
+  const inRed = node.bearer(grants, "red", "red/");
+  const swap = () =>
+    node.send({
+      ...{ method: "POST", url: "/v1/txn" },
+      headers: { authorization: inRed, "idempotency-key": "0123456789abcdef" },
+      payload: { success: [{ type: "put", key: "a", value: "c2VjcmV0", returnPrevious: true }] },
+    });
+  const { revision } = (await swap()).json();
+  await node.send({ method: "DELETE", url: "/v1/users/red" });
+  await node.send({ method: "DELETE", url: "/v1/kv/red/a" });
+  await node.send(succession);
+  const onPrefix = node.bearer([{ prefix: "re", verbs: ["read"] }]);
+  for (const [token, key] of [
+    [inRed, "a"],
+    [onPrefix, "red/a"],
+  ] as const) {
+    for (const [name, sample] of pastReads(key, revision)) {
+      const call = node.call(named(name), token, sample);
+      assert.match(`${await call.head} ${await call.read()}`, /compacted/, name);
     }
-    assert.equal((await swap()).json().code, "OUTCOME_UNKNOWN");
-    const read = (authorization: string, key: string, at = revision) =>
-      node.send({ method: "GET", url: `/v1/kv/${key}?revision=${at}`, headers: { authorization } });
-    assert.equal((await read(inRed, "a", revision + 1)).statusCode, 404);
-    assert.equal((await read(onPrefix, "red/inner/a")).body, "secret");
-    assert.equal((await read(onPrefix, "red0/a")).body, "secret");
-    assert.equal((await read(node.bearer(grants), "red/a")).body, "secret");
-  });
+  }
+  assert.equal((await swap()).json().code, "OUTCOME_UNKNOWN");
+  const read = (authorization: string, key: string, at = revision) =>
+    node.send({ method: "GET", url: `/v1/kv/${key}?revision=${at}`, headers: { authorization } });
+  assert.equal((await read(inRed, "a", revision + 1)).statusCode, 404);
+  assert.equal((await read(onPrefix, "red/inner/a")).body, "secret");
+  assert.equal((await read(onPrefix, "red0/a")).body, "secret");
+  assert.equal((await read(node.bearer(grants), "red/a")).body, "secret");
 }
+
+test("an administrator can hide a deleted tenant's history", () =>
+  assertHiddenAfter({ method: "DELETE", url: "/v1/tenants/history?prefix=red/" }));
+
+test("only a deleted tenant's past looks compacted once its prefix gets a new user", () =>
+  assertHiddenAfter({ method: "PUT", url: "/v1/users/next", payload: red }));

@@ -418,12 +418,12 @@ test("the users are updated after the other actions, even if one of those fails"
   );
 });
 
-test("a pass with slow requests ends early, so that it can't hold a worker", async () => {
+test("a pass with slow requests ends early, so that it can't hold a worker", async (t) => {
   const ports = new Ports();
   let now = 0;
-  ports.execute = async () => {
+  t.mock.method(ports, "execute", async () => {
     now += 70_000;
-  };
+  });
   const parts = partsOf(ports, always(apply("Service"), apply("ConfigMap"), apply("CronJob")));
   const result = await reconcile({ ...parts, clock: { now: () => now } }, key);
   assert.ok(result.type === "reconciled");

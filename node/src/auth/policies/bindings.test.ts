@@ -156,7 +156,7 @@ test("removing a policy, a role, a user, a namespace or a file never adds a perm
       setup = { ...setup, directory: { ...setup.directory, records } };
       node.setRules(rulesOf(setup));
       const [after, where] = [permissionsAt(node), `seed ${seed}, round ${round}`];
-      assert.deepEqual([where, ...after.difference(before)], [where]);
+      assert.deepEqual([where, ...[...after].filter((one) => !before.has(one))], [where]);
       // A new node has only the files and the stored bindings.
       if (isSaved)
         assert.deepEqual(permissionsAt(createVerifier(rulesOf(setup), limits)), after, where);

@@ -23,6 +23,7 @@ export type ResourceName =
   | "kvRestore"
   | "statefulSet"
   | "pod"
+  | "resourceQuota"
   | "claim"
   | "service"
   | "configMap"
