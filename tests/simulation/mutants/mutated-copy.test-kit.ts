@@ -21,6 +21,7 @@ const TESTED = [
   "node/src",
   "node/testing",
   "node/package.json",
+  "client/src",
   "tsconfig.base.json",
   "tests/simulation/golden",
   "tests/integration/auth-matrix",
