@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { generatePassword } from "../../../client/src/password.ts";
 import { putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
 import { until } from "../../testing/api/http/api.ts";
-import { endpoints, type Sample, type TestNode, startApis } from "../../testing/api/methods.ts";
+import { endpoints, type Sample, startApis, type TestNode } from "../../testing/api/methods.ts";
 import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
 
 const { hash, password } = await generatePassword();
