@@ -131,7 +131,7 @@ export class RollbackSimulation {
     await world.sleep(SETTLE_US);
     world.coverage.count(site.hasStopped ? "stores that stopped" : "stores that went on");
     for (const node of site.nodes) {
-      const lost = [...(applied.get(node) ?? new Set()).difference(keysOn(site, node))];
+      const lost = without(applied.get(node) ?? [], keysOn(site, node));
       assertProperty(lost.length === 0, PROPERTIES.kept, () => `${node.volume.host}: ${lost}`);
     }
     this.#checkMembers(site);
@@ -139,7 +139,7 @@ export class RollbackSimulation {
     await world.sleep(SETTLE_US);
     const served = await this.#servedKeys(site);
     if (served === null) return;
-    const missing = archived.filter((key) => !served.has(key));
+    const missing = without(archived, served);
     assertProperty(missing.length === 0, PROPERTIES.archived, () => `it lacks ${missing}`);
     const [lost, { seenMs = Infinity } = {}] = writes.find(([key]) => !served.has(key)) ?? [];
     const later = writes.find(
@@ -163,7 +163,7 @@ export class RollbackSimulation {
     for (const [one, other] of ready.flatMap((a) => ready.map((b) => [a, b] as const))) {
       const [{ host, shard }, peer] = [one.volume, other.volume];
       if (shard !== peer.shard || site.network.isBlocked(host, peer.host)) continue;
-      const only = [...keysOn(site, one).difference(keysOn(site, other))];
+      const only = without(keysOn(site, one), keysOn(site, other));
       assertProperty(only.length === 0, PROPERTIES.oneHistory, () => {
         return `${host} has ${only}, and ${peer.host} doesn't`;
       });
@@ -213,6 +213,10 @@ function isReady({ replica, shards }: Node): boolean {
 
 function isReadyVoter(node: Node): boolean {
   return isReady(node) && node.replica.status().raft.role !== "learner";
+}
+
+function without(keys: Iterable<string>, others: ReadonlySet<string>): readonly string[] {
+  return [...keys].filter((key) => !others.has(key));
 }
 
 function keysOn({ record }: Site, { replica }: Node): Set<string> {

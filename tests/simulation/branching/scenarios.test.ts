@@ -4,7 +4,6 @@ import { posix } from "node:path";
 import { test } from "node:test";
 import { segmentName } from "../../../node/src/archive/names.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
-import { PREFIXES } from "./client-record.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 import { Sites } from "./sites.test-kit.ts";
 import { type BranchingScenario, World } from "./world.test-kit.ts";
