@@ -2,9 +2,9 @@
  * Restores a new local cluster from a backup archive, all or nothing. For a standby cluster, it
  * keeps applying new backups until the user runs `kv promote`.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import { describePoint, type RestorePlan } from "@kvcluster/protocol";
+import { describePoint, type RestorePlan, whyKept } from "@kvcluster/protocol";
 import {
   archiveUrlOf,
   checkArchive,
@@ -156,7 +156,11 @@ async function finish(source: Source, plan: RestorePlan, built: readonly string[
       recursive: true,
       force: true,
     });
-    directory.deleteShard(shard);
+    const files = globSync("*/data/*", { cwd: shardDirectory(directory.path, shard) });
+    const holds = files.length === 0 ? "blank" : "unknown";
+    // The start reports a shard that is kept.
+    if (whyKept({ type: "shardVolume", holds, isNamed: false, keys: null }) === null)
+      directory.deleteShard(shard);
   }
   directory.update({ shards: plan.shards });
   const revision = Math.max(...outputs.map((output) => JSON.parse(output).restoredRevision));

@@ -5,10 +5,24 @@
  */
 
 import { type Auth, KVClientError, KVStoreClient } from "@kvcluster/client";
-import type { ClusterMember, ClusterStatus, NodePhase } from "@kvcluster/protocol";
+import {
+  type ClusterMember,
+  type ClusterStatus,
+  describeHistories,
+  findHistories,
+  type Holding,
+  type NodePhase,
+  whyKept,
+} from "@kvcluster/protocol";
 import { LaunchError } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
-import { describeLostQuorum, findLostQuorum, type LostQuorum } from "./lost-quorum.ts";
+import {
+  describeLostQuorum,
+  findLostQuorum,
+  findRollback,
+  type LostQuorum,
+  type Rollback,
+} from "./lost-quorum.ts";
 import { keepTrying, Pending, type WaitOptions } from "./waiting.ts";
 
 /** What the code that forms a cluster needs from a node's process: its state and a reset. */
@@ -73,18 +87,47 @@ export class Formation {
     return keepTrying(async () => {
       const seen = await this.#observeAll();
       if (seen instanceof Pending) return seen;
-      return !seen.every(isWithoutData) && (await this.#findLostQuorum(seen)) === null;
+      const views = await this.#viewsOf(seen);
+      const rollback = rollbackIn(seen, views);
+      if (rollback?.hasQuorum) throw new LaunchError(rollback.message);
+      const histories = findHistories(views);
+      if (histories !== null) {
+        const remedy = "salvage one of their directories (docs/operations/backup.md)";
+        this.#options.print(`Note that ${describeHistories(histories)}, ${remedy}.`);
+      }
+      if (rollback !== null) return false;
+      return !seen.every(isWithoutData) && lostQuorumIn(seen, views) === null;
     }, this.#options);
   }
 
-  /** Describes a lost quorum. Returns null if the quorum is intact. */
-  async #findLostQuorum(seen: readonly ObservedNode[]): Promise<LostQuorum | null> {
-    const withData = seen.filter((one) => !isWithoutData(one));
-    const asked = seen
-      .filter(isFormed)
-      .map(({ process }) => this.#at(process.node, (client) => client.cluster()));
-    const names = new Set(withData.map(({ process }) => process.node.name));
-    return findLostQuorum(await Promise.all(asked), names);
+  /** Asks a shard that the store lacks why its directories must be kept. Null if it's empty. */
+  whyShardIsKept(): Promise<{ readonly why: string | null }> {
+    return keepTrying(async () => {
+      const seen = await this.#observeAll();
+      if (seen instanceof Pending) return seen;
+      const views = await this.#viewsOf(seen);
+      const mayLead =
+        views.length > 0 && rollbackIn(seen, views) === null && lostQuorumIn(seen, views) === null;
+      const leader = views.find(
+        ({ node }) => mayLead && node.role === "leader" && node.appliedIndex === node.lastIndex,
+      );
+      const via = seen.find(({ process }) => process.node.name === leader?.node.name);
+      if (mayLead && via === undefined) return new Pending(`no leader yet (${reasonsOf(seen)})`);
+      const status = via && (await this.#at(via.process.node, (client) => client.status()));
+      const shard = { type: "shardVolume", isNamed: false, keys: status?.keys ?? null } as const;
+      const doubts = seen.flatMap(
+        (one) => whyKept({ ...shard, holds: holdingOf(one, views, leader) }) ?? [],
+      );
+      return { why: doubts[0] ?? null };
+    }, this.#options);
+  }
+
+  /** Returns the cluster as each member reports it, including those that were rolled back. */
+  #viewsOf(seen: readonly ObservedNode[]): Promise<readonly ClusterStatus[]> {
+    const members = seen.filter((one) => isFormed(one) || one.phase === "rolledBack");
+    return Promise.all(
+      members.map(({ process }) => this.#at(process.node, (client) => client.cluster())),
+    );
   }
 
   /** Observes the nodes if all respond, ready or not. If one has exited, the error has its log. */
@@ -115,7 +158,10 @@ export class Formation {
 
   async #nextStep(): Promise<Step> {
     const seen = await this.#observe();
-    const lost = seen.some(({ isReady }) => isReady) ? null : await this.#findLostQuorum(seen);
+    const views = await this.#viewsOf(seen);
+    const rollback = rollbackIn(seen, views);
+    if (rollback !== null) throw new LaunchError(rollback.message);
+    const lost = seen.some(({ isReady }) => isReady) ? null : lostQuorumIn(seen, views);
     if (lost !== null) throw new LaunchError(describeLostQuorum(lost));
     const damaged = seen.find(({ phase }) => phase === "corrupt");
     if (damaged !== undefined) throw damagedError(damaged.process);
@@ -270,6 +316,37 @@ export class Formation {
       await client.close();
     }
   }
+}
+
+function lostQuorumIn(
+  seen: readonly ObservedNode[],
+  views: readonly ClusterStatus[],
+): LostQuorum | null {
+  const withData = seen.filter((one) => !isWithoutData(one));
+  return findLostQuorum(views, new Set(withData.map(({ process }) => process.node.name)));
+}
+
+function rollbackIn(
+  seen: readonly ObservedNode[],
+  views: readonly ClusterStatus[],
+): Rollback | null {
+  const stopped = seen.filter(({ phase }) => phase === "rolledBack");
+  return findRollback(
+    views,
+    stopped.map(({ process }) => process.node.name),
+  );
+}
+
+function holdingOf(
+  { phase, process }: ObservedNode,
+  views: readonly ClusterStatus[],
+  leader?: ClusterStatus,
+): Holding {
+  if (phase === "blank" || phase === "rolledBack") return phase;
+  const view = views.find(({ node }) => node.name === process.node.name);
+  if (view === undefined || leader === undefined) return "unknown";
+  if (view.clusterId !== leader.clusterId) return "foreign";
+  return leader.members.some(({ id }) => id === view.node.id) ? "replica" : "unknown";
 }
 
 function isFormed({ phase }: ObservedNode): boolean {

@@ -24,7 +24,7 @@ import {
   NODES_DEFAULT,
   shardDirectory,
 } from "./launch-settings.ts";
-import { adviseWithoutData } from "./lost-data.ts";
+import { adviseWithoutData, shellWord } from "./lost-data.ts";
 import { defaultNodeProcessLimits, NodeProcess, stopOrphans } from "./node-process.ts";
 import { assertDistinct, assertFree, neededPorts } from "./ports.ts";
 import { writePrivateFile } from "./private-files.ts";
@@ -210,6 +210,8 @@ export class Launcher {
         );
       }
       const wanted = await resharding.limit(this.#shards.wanted, shards.length);
+      // Check the shards that the map lacks before a shard 0 that has forgotten them gets clients.
+      await this.#dropShards(Math.max(wanted, shards.length));
       this.#shards = { wanted, known };
       // Record the existing shards' cluster IDs, so that none is bootstrapped a second time.
       for (const { number, clusterId } of shards.slice(1)) this.#clusterIds.set(number, clusterId);
@@ -228,8 +230,12 @@ export class Launcher {
     } finally {
       await client.close();
     }
-    for (const shard of directory.shardNumbers())
-      if (shard >= this.shards) await this.#dropShard(shard);
+    await this.#dropShards(this.shards);
+  }
+
+  async #dropShards(first: number): Promise<void> {
+    for (const shard of this.#openDirectory.shardNumbers())
+      if (shard >= first) await this.#dropShard(shard);
   }
 
   #addressOf(shard: number): ShardAddress {
@@ -239,9 +245,19 @@ export class Launcher {
     return { clusterId, members: nodes.map(({ name, peerAddress }) => ({ name, peerAddress })) };
   }
 
-  /** Stops and deletes a shard, which must already be out of the shard map. */
+  /** Stops and deletes a shard that the shard map lacks. @throws LaunchError unless it's empty */
   async #dropShard(shard: number): Promise<void> {
     await this.#forming.get(shard);
+    if (this.#processesOf(shard).length === 0) this.#startNodes(this.#nodesToRun(shard));
+    const { why } = await this.#formation(shard, { deadIsFatal: true }).whyShardIsKept();
+    if (why !== null) {
+      const path = shardDirectory(this.#openDirectory.path, shard);
+      throw new LaunchError(
+        `the store has no shard ${shard}, but ${path} is kept, because ${why}.\n` +
+          "If shard 0 was rolled back, put its latest directories back.\n" +
+          `To give that data up: rm -r ${shellWord(path)}`,
+      );
+    }
     const processes = this.#processesOf(shard);
     await Promise.all(processes.map((process) => process.stop()));
     for (const { node } of processes) this.#processes.delete(node.name);

@@ -1,5 +1,5 @@
 /** Decides whether a cluster can ever elect a leader again, and which survivor is best. Pure. */
-import type { ClusterStatus } from "@kvcluster/protocol";
+import { type ClusterStatus, describeHistories, findHistories } from "@kvcluster/protocol";
 
 /** Term and index of a member's last log entry. */
 export interface LogEnd {
@@ -47,3 +47,49 @@ export function describeLostQuorum({ voters, lost }: LostQuorum): string {
     "Writes that neither a survivor nor an archive has will be missing."
   );
 }
+
+/** Nodes whose directories went back in time. */
+export interface Rollback {
+  /** Whether the other nodes can go on without a recovery. */
+  readonly hasQuorum: boolean;
+  readonly message: string;
+}
+
+/**
+ * Returns null if no node has stopped for a rollback, and none contradicts another.
+ * @param views the cluster as each node with data reports it
+ * @param stopped names of the nodes in the phase `rolledBack`
+ */
+export function findRollback(
+  views: readonly ClusterStatus[],
+  stopped: readonly string[],
+): Rollback | null {
+  const histories = findHistories(views);
+  if (histories === null && stopped.length === 0) return null;
+  const running = views.filter(({ node }) => !stopped.includes(node.name));
+  const names = new Set(running.map(({ node }) => node.name));
+  const hasQuorum =
+    running.length > 0 &&
+    findHistories(running) === null &&
+    findLostQuorum(running, names) === null;
+  const what =
+    `${stopped.join(", ") || "a node"} has lost committed writes, as after a restore of older ` +
+    "directories, and may have the only copy of writes since then.\n";
+  if (hasQuorum) {
+    const others = [...names].join(", ");
+    const remedy =
+      `To keep the history of ${others}, move the directory of ${stopped.join(", ")} away and ` +
+      "start again.\nTo keep the other history, move theirs away and run `RECOVER=1 make run`.";
+    return { hasQuorum, message: what + remedy };
+  }
+  const choice =
+    histories === null
+      ? ""
+      : `\nNote that ${describeHistories(histories)}, first move the others' directories away.`;
+  return { hasQuorum, message: what + RECOVERY_ADVICE + choice };
+}
+
+export const RECOVERY_ADVICE: string =
+  "Put its latest directories back, or recover the store:\n\n" +
+  "  RECOVER=1 make run\n\n" +
+  "That keeps the old directories. The lost writes come back only if an archive has them.";

@@ -5,6 +5,7 @@
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
 import type { ShardAddress, ShardsResponse } from "@kvcluster/protocol";
 import { LaunchError } from "./launch-error.ts";
+import { RECOVERY_ADVICE } from "./lost-quorum.ts";
 import { keepTrying, Pending, poll, type WaitOptions } from "./waiting.ts";
 
 /** How long a shard is kept after its keys have moved away, so watches get its last events. */
@@ -121,9 +122,7 @@ export function describeRolledBack(shards: readonly number[]): string {
   return (
     `shard ${shards.join(", ")} has lost committed writes, as after a restore of older ` +
     "directories, so it serves nothing.\n" +
-    "Put its latest directories back, or recover the store:\n\n" +
-    "  RECOVER=1 make run\n\n" +
-    "That keeps the old directories. The lost writes come back only if an archive has them."
+    RECOVERY_ADVICE
   );
 }
 

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { KVClientError } from "@kvcluster/client";
 import { LaunchError } from "./launch-error.ts";
+import { RECOVERY_ADVICE } from "./lost-quorum.ts";
 
 interface PollOptions {
   readonly everyMs: number;
@@ -79,7 +80,8 @@ export async function keepTrying<T>(
   const tolerate = (error: unknown): Pending => {
     if (!(error instanceof KVClientError)) throw error;
     if (signal.aborted || isTransient(error)) return new Pending(error.message);
-    throw new LaunchError(error.message, { cause: error });
+    const advice = error.code === "ROLLED_BACK" ? `\n${RECOVERY_ADVICE}` : "";
+    throw new LaunchError(error.message + advice, { cause: error });
   };
   const check = async (): Promise<T | null> => {
     const result = await attempt().catch(tolerate);

@@ -108,6 +108,7 @@ export {
   type TransferBody,
   transferBodySchema,
 } from "./cluster.ts";
+export { type Holding, whyKept } from "./deletion.ts";
 export type { ErrorInfo } from "./errors.ts";
 export {
   concernsData,
@@ -120,6 +121,7 @@ export {
   problemType,
 } from "./errors.ts";
 export { formatEtag, headers, lacksLength, parseEtag, REQUEST_ID_PATTERN } from "./headers.ts";
+export { areContradictory, describeHistories, findHistories, type Histories } from "./histories.ts";
 export { encodeKeyPath, encodeKeyQuery, lockKeySuffix, prefixEnd } from "./keys.ts";
 export {
   type BatchOperation,

@@ -23,6 +23,8 @@ export interface KVCluster {
   readonly learners: readonly string[];
   /** The cluster ID, or null until the store exists. */
   readonly clusterId: string | null;
+  /** The original's namespace, if the volumes are a copy on which no node runs. */
+  readonly copyOf?: string;
   readonly audience: string;
   /** Whether the KVCluster has `spec.backup`. */
   readonly hasArchive: boolean;
@@ -117,6 +119,7 @@ function decodeCluster(document: unknown): KVCluster {
       Object(member).role === "learner" ? [String(Object(member).name)] : [],
     ),
     clusterId: typeof status.clusterId === "string" ? status.clusterId : null,
+    ...(typeof status.copyOf === "string" && { copyOf: status.copyOf }),
     pausedBy: fields.find(([, isSet]) => isSet === true)?.[0] ?? null,
   };
 }

@@ -3,7 +3,12 @@
  * and creates a KVRestore. The operator does the work, so interrupting the command is harmless.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { ClusterStatus, ShardsResponse } from "@kvcluster/protocol";
+import {
+  type ClusterStatus,
+  describeHistories,
+  findHistories,
+  type ShardsResponse,
+} from "@kvcluster/protocol";
 import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
 import { lostRanges } from "../key-ranges.ts";
@@ -44,6 +49,10 @@ export type MemberReport = { readonly name: string; readonly isVoter: boolean } 
   | {
       readonly state: "intact";
       readonly node: ClusterStatus["node"];
+      /** The member's whole response, to compare its history with the others'. */
+      readonly view?: ClusterStatus;
+      /** Whether the member is in the phase `rolledBack`, so that it doesn't vote. */
+      readonly hasStopped?: boolean;
       /** Only the leader of a sharded store's shard is asked for it. */
       readonly rollback?: Rollback;
     }
@@ -109,17 +118,24 @@ async function queryMember(
     await using client = await createClient({ ...options, endpoints, limits });
     const { phase } = await client.status();
     if (phase === "blank" || phase === "corrupt") return { ...member, state: "lost", why: phase };
-    const { clusterId, node } = await client.cluster();
+    const view = await client.cluster();
+    const { clusterId, node } = view;
     if (clusterId !== cluster.clusterId)
       return { ...member, state: "lost", why: `has data of cluster ${clusterId}` };
-    // Only a shard's leader finds out that it's rolled back.
-    if (node.role !== "leader" || otherShardsOf(shards, cluster).length === 0)
-      return { ...member, state: "intact", node };
+    const report = {
+      ...member,
+      state: "intact",
+      node,
+      view,
+      hasStopped: phase === "rolledBack",
+    } as const;
+    // In 0.1.0, a shard that was rolled back doesn't stop, and only its leader knows.
+    if (node.role !== "leader" || otherShardsOf(shards, cluster).length === 0) return report;
     const rollback = await client.admin.shards().then(
       (status) => rollbackIn(status, cluster),
       (error) => ({ whyUnknown: `${name} didn't report the shards: ${messageOf(error)}` }),
     );
-    return { ...member, state: "intact", node, rollback };
+    return { ...report, rollback };
   } catch (error) {
     return { ...member, state: "unknown", why: messageOf(error) };
   }
@@ -154,7 +170,7 @@ function rowOf(member: MemberReport, rollback: Rollback): readonly string[] {
     const { lastTerm, lastIndex } = member.node;
     const known = rollback === true ? "rolled back" : "intact";
     const data = typeof rollback === "boolean" ? known : "present";
-    return [member.name, `${lastTerm}`, `${lastIndex}`, data];
+    return [member.name, `${lastTerm}`, `${lastIndex}`, member.hasStopped ? "rolled back" : data];
   }
   const state = member.state === "lost" ? member.why : `no response: ${member.why}`;
   return [member.name, "-", "-", state];
@@ -166,6 +182,8 @@ interface Surroundings {
   readonly archive?: "read" | "skipped" | undefined;
   /** Whether the user gives up the shard's keys if nothing is left of them. */
   readonly abandons?: boolean;
+  /** Whether the operator asks for a recovery. It may know of a rollback that no member sees. */
+  readonly isRequired?: boolean;
 }
 
 /**
@@ -175,14 +193,21 @@ interface Surroundings {
 export function describeRecovery(
   members: readonly MemberReport[],
   skipped: readonly string[],
-  { otherShards = [], archive, abandons = false }: Surroundings = {},
+  { otherShards = [], archive, abandons = false, isRequired = false }: Surroundings = {},
 ): readonly string[] {
   const voters = members.filter(({ isVoter }) => isVoter);
-  const responding = voters.filter(({ state }) => state === "intact").length;
+  const intact = members.filter((member) => member.state === "intact");
+  const hasStopped = intact.some((member) => member.hasStopped);
+  // Skipping the members that serve chooses the history of one that was rolled back.
+  const running = intact.filter(
+    (one) => !one.hasStopped && !(hasStopped && skipped.includes(one.name)),
+  );
+  const responding = running.filter(({ isVoter }) => isVoter).length;
   const isSharded = otherShards.length > 0;
   const rollback = isSharded && rollbackOf(members);
   const isRolledBack = rollback === true;
-  if (responding > voters.length / 2 && !isRolledBack) {
+  if (responding > voters.length / 2 && !isRolledBack && !isRequired) {
+    if (hasStopped) throw new Error(describeStopped(running));
     const text = `${responding} of ${voters.length} voters respond, ${describeQuorum(rollback)}`;
     throw new Error([text, ...adviceFor(otherShards)].join("\n"));
   }
@@ -212,6 +237,7 @@ export function describeRecovery(
   return [
     ...(unknown.length > 0 ? unread : []),
     `${nodes} stop, and a new cluster starts from the most advanced log${likely}.`,
+    ...describeFork(used),
     ...(archive === "read" ? ["- The archive is used where it's ahead of that log."] : []),
     isRolledBack
       ? `- The shard was rolled back. The writes that it's missing stay lost${exception}.`
@@ -221,6 +247,24 @@ export function describeRecovery(
     "- The old volume claims are kept until you delete them.",
     ...adviceFor(otherShards),
   ];
+}
+
+function describeStopped(running: readonly MemberReport[]): string {
+  const names = running.map(({ name }) => name).join();
+  return (
+    "the members that weren't rolled back are a quorum. To keep their history, delete the claims " +
+    `that the KVCluster's condition Degraded names. To give it up, add --skip ${names}`
+  );
+}
+
+function describeFork(used: readonly MemberReport[]): readonly string[] {
+  const intact = used.filter((member) => member.state === "intact");
+  const histories = findHistories(intact.flatMap(({ view }) => view ?? []));
+  if (histories !== null)
+    return [`- Note that ${describeHistories(histories)}, add --skip ${histories.winners.join()}.`];
+  return intact.some(({ hasStopped }) => hasStopped)
+    ? ["- That log was rolled back, and lacks writes that were acknowledged."]
+    : [];
 }
 
 function describeQuorum(rollback: Exclude<Rollback, true>): string {
@@ -349,18 +393,23 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   const { session, kubectl, cluster, found, flags, skipped } = recovery;
   const { name, namespace, clusterId } = cluster;
   if (clusterId === null) throw new Error(`${name} has no store yet, so nothing can be recovered`);
-  const members = await queryMembers(found, parts);
+  const members = cluster.copyOf === undefined ? await queryMembers(found, parts) : [];
   // Notes go to standard error, because standard output is for the manifest or the result.
   const notes = new Session({ ...session.streams, stdout: session.streams.stderr }, {});
   const otherShards = otherShardsOf(found.shards, cluster);
   const rows = members.map((one) => rowOf(one, otherShards.length > 0 && rollbackOf(members)));
-  await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...rows]);
+  if (rows.length > 0)
+    await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...rows]);
   const use = flags.skipArchive === true ? "skipped" : "read";
-  const lines = describeRecovery(members, skipped, {
-    otherShards,
-    archive: cluster.hasArchive ? use : undefined,
-    abandons: flags.abandon === true,
-  });
+  const lines =
+    cluster.copyOf !== undefined
+      ? [`This copy of the store in namespace ${cluster.copyOf} becomes a store of its own.`]
+      : describeRecovery(members, skipped, {
+          isRequired: cluster.availability === "RecoveryRequired",
+          otherShards,
+          archive: cluster.hasArchive ? use : undefined,
+          abandons: flags.abandon === true,
+        });
   await session.note(`\n${lines.join("\n")}\n`);
   if (flags.dryRun === true) {
     const naming = { name: `${name}-recovery-${clusterId.slice(0, 8)}` };

@@ -59,6 +59,7 @@ export async function queryNode(
     reasons,
     status: typeof status === "string" ? null : status,
     version: own?.version ?? null,
+    ...(own && { stored: { clusterId: own.clusterId, keys: own.keys, revision: own.revision } }),
     ...(own?.alarms === undefined ? {} : { alarms: own.alarms }),
     ...(own?.encryption === undefined
       ? {}

@@ -72,6 +72,7 @@ export {
   memberAddresses,
   NODE_CONTAINER,
   OPERATOR_NAME,
+  ORIGIN_ANNOTATION,
   ordinalOf,
   PLAN_ANNOTATION,
   POD_SELECTOR,

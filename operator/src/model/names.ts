@@ -71,6 +71,13 @@ export const PLAN_ANNOTATION = "kvcluster.io/restore-plan";
 export const PROMOTE_ANNOTATION = "kvcluster.io/promote";
 /** Annotation on a KVCluster: `true` stops the nodes, whatever `spec.replicas` says. */
 export const HIBERNATE_ANNOTATION = "kvcluster.io/hibernate";
+/** Annotation on a generated Secret: the namespace that it was generated in. */
+export const ORIGIN_ANNOTATION = "kvcluster.io/generated-in";
+/** Velero's labels: it sets the first on all that it restores, and omits what has the second. */
+export const veleroLabels = {
+  restored: "velero.io/restore-name",
+  excluded: "velero.io/exclude-from-backup",
+} as const;
 export const archiveVolumes = {
   location: "archive",
   recoveryKey: "recovery-key",

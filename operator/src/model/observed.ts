@@ -7,6 +7,7 @@ import type {
   Alarm,
   BackupStatus,
   ClusterStatus,
+  NodeStatus,
   ShardsResponse,
   UserInfo,
 } from "@kvcluster/protocol";
@@ -250,6 +251,8 @@ export type NodeView =
       /** The response to `GET /v1/cluster`. Null if the node is blank or the request failed. */
       readonly status: ClusterStatus | null;
       readonly version: string | null;
+      /** What the node itself stores, from `GET /v1/status`. A removed node reports it, too. */
+      readonly stored?: Pick<NodeStatus, "clusterId" | "keys" | "revision">;
       /** The state of the encryption keys, which only the leader reports. */
       readonly keys?: ReportedKeys;
       /** The node's alarms, such as a full disk, which make writes fail. Omitted if none. */
@@ -308,6 +311,8 @@ export interface ObservedSecret {
   readonly hasDeletedOwner?: boolean;
   /** The desired annotations that the Secret lacks. */
   readonly lacks?: readonly Difference[];
+  /** Whether the operator generated the Secret in this namespace, so that it isn't a copy. */
+  readonly isGeneratedHere?: boolean;
   /** The key ring's metadata, if the Secret holds a valid key ring. */
   readonly keyRing?: ObservedKeyRing;
   /** Why the Secret's contents are unusable, such as a key ring without an active key. */

@@ -65,8 +65,16 @@ function range(count: number): readonly number[] {
 }
 
 export function observe(scene: Scene): Observed {
-  const cluster = makeCluster(scene.spec, scene.status ?? { clusterId: CLUSTER_ID });
-  const pods = scene.pods ?? cluster.spec.replicas;
+  const pods = scene.pods ?? scene.spec?.replicas ?? 3;
+  const volumes = range(scene.claims ?? pods).map(
+    (i) => ({ claimUid: `uid-claim-${i}`, podUid: `uid-pod-${i}`, state: "Member" }) as const,
+  );
+  // By default, the operator has seen every volume follow the leader.
+  const history = { index: COMMIT, term: 3, volumes };
+  const cluster = makeCluster(scene.spec, {
+    history,
+    ...(scene.status ?? { clusterId: CLUSTER_ID }),
+  });
   const present = range(pods).filter((i) => scene.nodes?.[i] !== "absent");
   return {
     cluster,

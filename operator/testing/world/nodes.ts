@@ -32,6 +32,7 @@ interface World {
   readonly now: number;
   readonly clockErrorMs: number;
   restartsByUs: number;
+  countKeys(): number;
   /** Returns the shard information that a node adds to its response in a sharded store. */
   reportShards(pod: SimPod): ShardsReport;
 }
@@ -81,7 +82,12 @@ export class SimNodes {
     if (isBad(pod, "keyless")) return { ...base, ...silent, phase: "starting" };
     if (disk === null) return { ...base, ...silent, phase: "blank" };
     if (disk.isCorrupt) return { ...base, ...silent, phase: "corrupt" };
-    if (disk.isRemoved) return { ...base, ...silent, phase: "removed" };
+    const stored = {
+      clusterId: disk.clusterId,
+      keys: this.#world.countKeys(),
+      revision: disk.matchIndex,
+    };
+    if (disk.isRemoved) return { ...base, ...silent, stored, phase: "removed" };
     const known = this.#world.store.statusOf(pod.name, disk, this.#world.kubernetes.live());
     const status = isBad(pod, "isolated") ? { ...known, leader: null } : known;
     const isBeingDeleted = pod.deletingUntil !== null || this.#world.now < pod.drainingUntil;
@@ -92,7 +98,7 @@ export class SimNodes {
     const shards = isReady ? this.#world.reportShards(pod) : {};
     const isLeader = status.node.role === "leader";
     const users = isLeader ? { users: [...this.#world.users.stored.values()] } : {};
-    return { ...base, ...alarms, ...shards, ...users, phase, isReady, status };
+    return { ...base, ...alarms, ...shards, ...users, stored, phase, isReady, status };
   }
 
   /**

@@ -17,7 +17,7 @@ export interface MapState extends Required<ShardingRequest> {
   readonly shards: readonly Entry[];
 }
 
-const NO_MAP: MapState = {
+export const NO_MAP: MapState = {
   version: 0,
   shards: [],
   prefixes: [],
@@ -30,7 +30,7 @@ function conflict(message: string): Error {
   return Object.assign(new Error(message), { code: "SHARDING_CONFLICT" });
 }
 
-function activeEntry(clusterId: string): Entry {
+export function activeEntry(clusterId: string): Entry {
   return { clusterId, members: [], phase: "active", emptySince: null };
 }
 
@@ -46,6 +46,8 @@ export class SimShardMap {
   rolledBackId: string | null = null;
   /** Whether that cluster has also lost its joining, so that it doesn't know of the store. */
   isUnjoined = false;
+  /** The IDs of the clusters that have keys, whatever a rolled-back map says. */
+  readonly withKeys: Set<string | null> = new Set();
   #previous: MapState = NO_MAP;
   /** The map that shard 0 lost in a rollback. The other shards use it until it's outdated. */
   #lost: MapState = NO_MAP;
@@ -76,6 +78,8 @@ export class SimShardMap {
   #change(change: Partial<MapState>): void {
     this.#previous = this.current;
     this.current = { ...this.current, version: this.current.version + 1, ...change };
+    for (const { clusterId, emptySince } of this.current.shards)
+      this.withKeys[emptySince === null ? "add" : "delete"](clusterId);
     const phases = this.current.shards.map(({ phase }) => phase);
     this.#home.log.push(`map ${this.current.version}: ${phases.join(" ")}`);
   }

@@ -79,6 +79,10 @@ export class ShardedWorld implements Sharding {
     return this.map.isDetached(shard);
   }
 
+  hasKeys({ store }: World): boolean {
+    return this.map.withKeys.has(store.clusterId);
+  }
+
   report(shard: World, pod: SimPod): ShardsReport {
     // Another shard's response matters only if it reports a rollback.
     const { clusterId } = shard.store;

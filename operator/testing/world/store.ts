@@ -2,7 +2,7 @@
  * The store of a simulated world. It has one agreed membership, and a leader while a majority of
  * voters is up. Learners catch up and are promoted by the leader. The disks belong to the claims.
  */
-import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
+import type { Alarm, ClusterStatus, Epoch } from "@kvcluster/protocol";
 
 export interface Disk {
   clusterId: string;
@@ -46,6 +46,7 @@ export class SimStore {
   readonly replacements: number[] = [];
   /** The expected number of voters, including those that were removed and await replacement. */
   #size = 0;
+  #epochs: readonly Epoch[] = [];
   readonly #caughtUpTicks = new Map<number, number>();
   readonly #name: string;
   readonly #idPrefix: string;
@@ -65,9 +66,9 @@ export class SimStore {
     this.bootstraps += 1;
     this.commitIndex += 1;
     this.members = [{ id: this.commitIndex, name: pod, role: "voter" }];
-    this.leader = this.commitIndex;
-    this.term += 1;
-    return this.newDisk(this.commitIndex);
+    const disk = this.newDisk(this.commitIndex);
+    this.lead(disk.nodeId);
+    return disk;
   }
 
   newDisk(nodeId: number): Disk {
@@ -163,6 +164,9 @@ export class SimStore {
   lead(id: number | null): void {
     this.term += 1;
     this.leader = id;
+    this.commitIndex += 1;
+    const { term, commitIndex: firstIndex } = this;
+    this.#epochs = [...this.#epochs, { term, id: term, firstIndex, startedAtMs: term }];
   }
 
   #replicate(disk: Disk): void {
@@ -208,6 +212,9 @@ export class SimStore {
     const isReported = this.leader !== null && disk.members.some(({ id }) => id === disk.nodeId);
     const own = disk.members.find(({ id }) => id === disk.nodeId);
     const members = isLeader ? this.members : disk.members;
+    const index = isLeader ? this.commitIndex : disk.matchIndex;
+    const epochs = this.#epochs.filter(({ firstIndex }) => firstIndex <= index);
+    const lineage = { index, term: epochs.at(-1)?.term ?? 0, epochs };
     return {
       clusterId: disk.clusterId,
       node: {
@@ -216,10 +223,11 @@ export class SimStore {
         role: isLeader ? "leader" : own?.role === "learner" ? "learner" : "follower",
         term: this.term,
         appliedIndex: disk.matchIndex,
-        commitIndex: isLeader ? this.commitIndex : disk.matchIndex,
-        lastTerm: this.term,
-        lastIndex: isLeader ? this.commitIndex : disk.matchIndex,
-        revision: disk.matchIndex,
+        commitIndex: index,
+        lastTerm: lineage.term,
+        lastIndex: index,
+        revision: index,
+        lineage,
       },
       leader: isReported && leader !== undefined ? { id: leader.id, name: leader.name } : null,
       members: members.map((member) => ({

@@ -69,6 +69,7 @@ export interface Sharding {
   /** Returns what a shard's KVCluster observes of its parent and of the other shards. */
   relativesOf(shard: World): Pick<KubeView, "children" | "shards" | "parent">;
   isDetached(shard: World): boolean;
+  hasKeys(shard: World): boolean;
   report(shard: World, pod: SimPod): ShardsReport;
   /** Executes an operator action that affects several shards. @returns false for any other */
   execute(shard: World, action: Action): boolean;
@@ -84,7 +85,7 @@ export class World {
   readonly random: Random;
   readonly kubernetes: SimKubernetes;
   store: SimStore;
-  readonly nodes: SimNodes = new SimNodes(this);
+  nodes: SimNodes = new SimNodes(this);
   readonly recovery: SimRecovery = new SimRecovery(this);
   readonly users: SimUsers = new SimUsers();
   readonly certificates: SimCertificates;
@@ -141,6 +142,10 @@ export class World {
 
   get statefulSetKey(): string {
     return `StatefulSet/${this.name}`;
+  }
+
+  countKeys(): number {
+    return Number(this.sharding?.hasKeys(this) ?? true);
   }
 
   reportShards(pod: SimPod): ShardsReport {
@@ -528,12 +533,22 @@ export class World {
   #createSecret({ name, contents, isOwned }: ActionOf<"createSecret">): void {
     if (this.secrets.has(name)) return;
     const isUsed = this.kubernetes.claims.some((claim) => !claim.isDeleting && claim.disk);
-    if (isUsed && contents !== "jwtSecret") {
+    const isFree =
+      contents === "jwtSecret" ||
+      (contents === "peerSecret" && this.cluster.status?.copyOf !== undefined);
+    if (isUsed && !isFree) {
       throw new Violation(`Secret ${name} is recreated although nodes have the former one`);
     }
     const keys = { jwtSecret: "jwt-secret", keyRing: "key-ring.json", peerSecret: "peer-secret" };
     const uid = this.kubernetes.newUid();
-    this.secrets.set(name, { name, uid, keys: [keys[contents]], isOwned, error: null });
+    this.secrets.set(name, {
+      name,
+      uid,
+      keys: [keys[contents]],
+      isOwned,
+      isGeneratedHere: true,
+      error: null,
+    });
   }
 
   #setOwned({ kind, name, isOwned }: ActionOf<"setOwned">): void {

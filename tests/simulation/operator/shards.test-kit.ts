@@ -43,11 +43,16 @@ export class ShardedStage {
   readonly parent: World;
   /** Whether the operator is killed at random, and reconciles some KVClusters late. */
   isErratic = false;
+  /** Runs after each pass that has ended without a failure. */
+  onReconciled: (shard: World) => void = () => {};
   readonly #options: ProcessOptions;
   readonly #processes = new Map<World, OperatorProcess>();
 
-  constructor({ seed = 1, ...options }: Omit<RunOptions, "worldSeed" | "kill"> = {}) {
-    this.world = new ShardedWorld(seed);
+  constructor(
+    { seed = 1, ...options }: Omit<RunOptions, "worldSeed" | "kill"> = {},
+    world: ShardedWorld = new ShardedWorld(seed),
+  ) {
+    this.world = world;
     this.parent = this.world.parent;
     this.#options = { ...options, random: this.parent.random };
   }
@@ -74,6 +79,8 @@ export class ShardedStage {
     const result = await process.pass();
     if (result === "killed") this.#processes.delete(shard);
     assert.deepEqual(shard.violations.map(String), []);
+    if (result !== "killed" && result.type === "reconciled" && result.failures.length === 0)
+      this.onReconciled(shard);
     return process.writes.length - before;
   }
 

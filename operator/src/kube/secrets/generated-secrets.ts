@@ -8,6 +8,7 @@ import {
   keepAnnotations,
   type ObservedKeyRing,
   type ObservedSecret,
+  ORIGIN_ANNOTATION,
   parseTime,
 } from "../../model/index.ts";
 import { at, isRecord, type LiveObject, ownersOf, textOf } from "../client/decode-json.ts";
@@ -36,7 +37,7 @@ export function secretObject(cluster: KVCluster, action: CreateSecretAction): Ku
       name: action.name,
       namespace: cluster.metadata.namespace,
       labels: action.labels,
-      annotations: keepAnnotations(),
+      annotations: { ...keepAnnotations(), [ORIGIN_ANNOTATION]: cluster.metadata.namespace },
       ...(action.isOwned ? { ownerReferences: [controllerRef(cluster)] } : {}),
     },
     type: "Opaque",
@@ -70,6 +71,9 @@ export function observeSecret(secret: LiveObject, cluster: KVCluster, key: strin
   return {
     ...observeOwnership(secret, cluster),
     uid: secret.metadata.uid,
+    ...(secret.metadata.annotations?.[ORIGIN_ANNOTATION] === cluster.metadata.namespace && {
+      isGeneratedHere: true,
+    }),
     keys: isRecord(data) ? Object.keys(data).sort() : [],
     ...(ring === null ? {} : { keyRing: ring }),
     error:

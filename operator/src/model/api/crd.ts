@@ -12,7 +12,7 @@ import { rootStructure } from "./schema.ts";
 export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
 
 /** The CRD schema version that this operator needs at least. */
-export const SCHEMA_VERSION = 1;
+export const SCHEMA_VERSION = 2;
 
 /** Why a CRD's schema version is unusable. `code` is stable, and `message` describes the fix. */
 export interface SchemaError {

@@ -97,6 +97,9 @@ const status = Type.Object(
     volumes: Type.Optional(
       list(volume, { description: "The volumes that were read.", max: 64, unique: "name" }),
     ),
+    histories: Type.Optional(
+      string("Set if the members held two histories when they stopped.", 8192),
+    ),
     source: Type.Optional(string("The most advanced member.")),
     newest: Type.Optional(
       Type.Object(

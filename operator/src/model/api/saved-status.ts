@@ -26,6 +26,8 @@ export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & 
   readonly clusterId: string;
   /** A copy of `spec.shardOf.joined`. Only the claims of a shard other than 0 have it. */
   readonly joined?: boolean;
+  /** The namespace in which the store ran. Absent if 0.1.0 has saved the status. */
+  readonly namespace?: string;
 };
 
 type Annotations = Readonly<Record<string, string>>;
@@ -57,9 +59,10 @@ function savedPartOf({ sharding, restore, ...status }: KVClusterStatus): object 
  * The annotations that save a KVCluster's status on a claim. There are none until the status has a
  * cluster ID, so a recreated KVCluster can't overwrite the copy before it has read it.
  */
-export function saveStatus({ spec, status }: KVCluster): Annotations {
+export function saveStatus({ metadata, spec, status }: KVCluster): Annotations {
   if (status?.clusterId === undefined) return {};
-  const saved = { ...savedPartOf(status), joined: spec.shardOf?.joined };
+  const namespace = status.copyOf ?? metadata.namespace;
+  const saved = { ...savedPartOf(status), namespace, joined: spec.shardOf?.joined };
   return { [SAVED_STATUS_ANNOTATION]: canonicalJson(saved) };
 }
 
@@ -73,10 +76,14 @@ export function readSavedStatus(annotations: Annotations = {}): SavedStatus | nu
   const text = annotations[SAVED_STATUS_ANNOTATION];
   if (text === undefined) return null;
   try {
-    const { joined, ...fields } = JSON.parse(text);
+    const { joined, namespace, ...fields } = JSON.parse(text);
     const saved = savedFieldsOf(fields);
     if (!isSavedStatus(saved)) return null;
-    return typeof joined === "boolean" ? { ...saved, joined } : saved;
+    return {
+      ...saved,
+      ...(typeof joined === "boolean" && { joined }),
+      ...(typeof namespace === "string" && { namespace }),
+    };
   } catch {
     return null;
   }

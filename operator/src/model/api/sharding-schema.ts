@@ -53,6 +53,9 @@ export const shardOfSchema = Type.Object(
       maximum: SHARDS_MAX - 1,
     }),
     joined: flag("The store has this shard, so it must never start empty again.", false),
+    leaving: Type.Optional(
+      Type.Boolean({ description: "The store lacks this shard, and asks if it's empty." }),
+    ),
     restoreTime: Type.Optional(text("Identifies the restore of all shards.", { max: 64 })),
     restartedAt: Type.Optional(text("The parent's last `kubectl rollout restart`.", { max: 64 })),
   },
@@ -84,9 +87,15 @@ const shard = Type.Object({
   leaderNode: Type.Optional(string("Kubernetes node of its leader.")),
 });
 
+export const emptyClaims = list(string("UID of a volume claim."), {
+  description: "The claims of a leaving shard that it has confirmed to hold no keys.",
+  max: 64,
+});
+
 const transient = Type.Object({
   number: count("Number of the shard."),
   clusterId: Type.Optional(string("Its cluster ID, if it is leaving.")),
+  emptyClaims: Type.Optional(emptyClaims),
 });
 
 const move = Type.Object(

@@ -3,7 +3,7 @@
 import Type from "typebox";
 import { backupStatusSchema, restoreStatusSchema } from "./backup-schema.ts";
 import { count, list, oneOf, string, time } from "./fields.ts";
-import { shardingStatusSchema } from "./sharding-schema.ts";
+import { emptyClaims, shardingStatusSchema } from "./sharding-schema.ts";
 import { tlsModes } from "./tls-schema.ts";
 
 export const conditionTypes = [
@@ -114,6 +114,24 @@ const storageMove = Type.Object(
   { description: "Set while members move to `spec.storage.storageClassName`." },
 );
 
+const volume = Type.Object({
+  claimUid: string("UID of the volume claim."),
+  podUid: Type.Optional(string("UID of the pod that it had when it was last checked.")),
+  state: oneOf("Unless it's `Unknown`, the volume has no write that the leader lacks.", {
+    values: ["Blank", "Member", "Removed", "Unknown"],
+  }),
+});
+
+const history = Type.Object(
+  {
+    index: count("Index of a committed log entry. A leader that lacks it was rolled back."),
+    term: count("Term of the leader that reported it."),
+    epoch: Type.Optional(count("The random number that this leader drew.")),
+    volumes: list(volume, { description: "What the volumes hold.", max: 64 }),
+  },
+  { description: "The evidence on which the operator trusts a leader and deletes a claim." },
+);
+
 /** Size limits of the status. Longer lists and strings are truncated. */
 export const statusLimits = {
   rejections: 16,
@@ -147,6 +165,9 @@ export const statusSchema = Type.Object(
       string("Identity of the store. Only a recovery changes it. Do not remove it."),
     ),
     recoveredFrom: Type.Optional(string("`clusterId` before the last recovery.")),
+    copyOf: Type.Optional(string("Set if the volumes are a copy: the original's namespace.")),
+    history: Type.Optional(history),
+    emptyClaims: Type.Optional(emptyClaims),
     volumeGeneration: Type.Optional(
       count("Set after a recovery. With generation 2, the volume claims are `data2-NAME-N`."),
     ),

@@ -25,6 +25,7 @@ export type KVClusterStatus = NonNullable<KVCluster["status"]>;
 export type Condition = NonNullable<KVClusterStatus["conditions"]>[number];
 export type MemberStatus = NonNullable<KVClusterStatus["members"]>[number];
 export type MissingStatus = NonNullable<MemberStatus["missing"]>;
+export type HistoryStatus = NonNullable<KVClusterStatus["history"]>;
 export type Rejection = NonNullable<KVClusterStatus["rejections"]>[number];
 export type EncryptionStatus = NonNullable<KVClusterStatus["encryption"]>;
 export type StorageMoveStatus = NonNullable<KVClusterStatus["storageMove"]>;

@@ -1,7 +1,7 @@
 /** Builds all children of a KVCluster in creation order, with the pods' dependencies first. */
 
 import type { KubeObject } from "../kube-object.ts";
-import { childNames } from "../names.ts";
+import { childNames, veleroLabels } from "../names.ts";
 import { isShard, namesOf } from "../store.ts";
 import { restoreTests } from "./archive/pods.ts";
 import { certificates } from "./certificate-resource.ts";
@@ -89,7 +89,10 @@ function buildConfigMap({ cluster, issuer }: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "ConfigMap",
-    metadata: childMetadata(cluster, namesOf(cluster).configMap),
+    // Restored pods then can't start before the operator has checked that they aren't a copy.
+    metadata: childMetadata(cluster, namesOf(cluster).configMap, {
+      labels: { [veleroLabels.excluded]: "true" },
+    }),
     data: { "node.yaml": nodeConfigText(cluster, issuer) },
   };
 }

@@ -97,7 +97,11 @@ function statusToSave(cluster: KVCluster, { metadata }: KubeObject): Texts {
   const saved = readSavedStatus(metadata.annotations);
   const isUsed = cluster.status?.members?.some(({ name }) => metadata.name.endsWith(`-${name}`));
   const isForeign = saved !== null && isFromOtherCluster(saved, cluster) && isUsed !== true;
-  return isForeign ? {} : saveStatus(cluster);
+  // A copy's claims keep naming the original's namespace.
+  const isCopy =
+    saved?.clusterId === cluster.status?.clusterId &&
+    (saved?.namespace ?? metadata.namespace) !== metadata.namespace;
+  return isForeign || isCopy ? {} : saveStatus(cluster);
 }
 
 /** Returns the status saved in a claim's annotation, and how it differs from the current one. */

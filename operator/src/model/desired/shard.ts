@@ -40,6 +40,7 @@ export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVCluster
 export function waitingSpec(given: KVClusterSpec, wanted: KVClusterSpec): KVClusterSpec {
   const { operatorClass, bootstrap, repair, storage, shardOf } = wanted;
   const { size, retention } = storage;
+
   return {
     ...given,
     ...(operatorClass === undefined ? {} : { operatorClass }),

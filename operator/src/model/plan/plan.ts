@@ -7,6 +7,7 @@
 import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
 import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./children/children.ts";
+import { withCopyStatus } from "./facts/copy.ts";
 import { withEffectiveSpec } from "./facts/effective-spec.ts";
 import { type Facts, factsOf, isOutdated } from "./facts/facts.ts";
 import { outageOf } from "./facts/outage.ts";
@@ -39,7 +40,8 @@ export function createPlanner(
   planChildren: ChildrenPlanner,
 ): (observed: Observed, defaults: OperatorDefaults) => Plan {
   return (everything, defaults) => {
-    const observed = withEffectiveSpec(withInheritedStatus(withCurrentGeneration(everything)));
+    const inherited = withInheritedStatus(withCurrentGeneration(everything));
+    const observed = withEffectiveSpec(withCopyStatus(inherited));
     const { cluster } = observed;
     if (cluster.metadata.deletionTimestamp !== undefined) {
       const status = cluster.status ?? {};

@@ -1,4 +1,6 @@
 /** Creates and deletes the pods and the volume claim that restore a store from an archive. */
+
+import { whyKept } from "@kvcluster/protocol";
 import { archiveRestoreOf } from "../../desired/archive/location.ts";
 import {
   buildArchiveRestorePod,
@@ -12,6 +14,7 @@ import type { KubeObject } from "../../kube-object.ts";
 import { INTENT_ANNOTATION } from "../../names.ts";
 import type { Observed, ObservedPlanPod, ObservedRestorePod } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
+import { isUnusedRestore } from "../facts/volumes.ts";
 import { STUCK_AFTER_MS } from "../limits.ts";
 import type { ArchiveWork } from "../recovery/restore-state.ts";
 
@@ -73,8 +76,12 @@ export function syncPod(
   return isCurrent(live, wanted) ? [] : remove("the spec has changed");
 }
 
-function discardClaims({ cluster, claims }: Observed): readonly KubeAction[] {
-  const own = claims.filter(({ isForRestore }) => isForRestore);
+function discardClaims(observed: Observed): readonly KubeAction[] {
+  const { cluster, claims } = observed;
+  const own = claims.filter((claim) => {
+    const holds = isUnusedRestore(observed, claim) ? "backup" : "unknown";
+    return whyKept({ type: "volume", holds, isNamed: false }) === null;
+  });
   return own.map(({ name, uid }) => {
     const metadata = { namespace: cluster.metadata.namespace, name, uid };
     const object = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };

@@ -29,7 +29,7 @@ import type { RestoreState } from "../recovery/restore-state.ts";
 import type { Recovery } from "../recovery/state.ts";
 import { currentGeneration } from "../recovery/volume-generation.ts";
 import { certManagerErrors, planCertificates } from "../secrets/certificates.ts";
-import { keyRotationErrors, planKeyRotation } from "../secrets/key-rotation.ts";
+import { findKeptKeys, keyRotationErrors, planKeyRotation } from "../secrets/key-rotation.ts";
 import { planSecrets, secretErrors } from "../secrets/secrets.ts";
 import { planAccessRefresh, planPasswords, userErrors } from "../secrets/users.ts";
 import type { Problem } from "../status/condition.ts";
@@ -96,7 +96,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const isHeldBack = (isRestoring && !isScaledToZero) || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
   const desired = desiredChildren({ ...inputs, cluster: withUsableBackup(observed, cluster) })
-    .filter(isWanted)
+    .filter((object) => isWanted(object) && !startsCopy(observed, object))
     .map((object) => keepIdentity(observed, object));
   const foreign = foreignChildren(observed, desired).map(
     (child) => `${child} belongs to another controller: rename one of the two`,
@@ -124,7 +124,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
     ],
     mutated: [...mutatedChildren(observed, desired), ...mutatedClaims(observed)],
     whyUnroutable: whyUnroutable(observed),
-    problems: findObjectProblems(observed),
+    problems: [...findObjectProblems(observed), ...findKeptKeys(observed)],
     isBudgetTooHigh: isTooHigh,
   };
 };
@@ -143,6 +143,14 @@ function isBudgetTooHigh(observed: Observed, { voters, replicas, outage }: Child
   if (typeof live !== "number" || replicas === 0) return false;
   const limits = [evictionsMax(voters, size, outage?.stuckPods), evictionsMax(size, size)];
   return limits.every((limit) => typeof limit === "number" && live > limit);
+}
+
+/** Whether an object would let a copy's restored pods start, or test the original's archive. */
+function startsCopy({ cluster, pods, statefulSet }: Observed, object: KubeObject): boolean {
+  if (cluster.status?.copyOf === undefined) return false;
+  const mayHavePods = pods.length > 0 || (statefulSet?.replicas ?? 0) > 0;
+  const isConfig = childKey(object) === `ConfigMap/${namesOf(cluster).configMap}`;
+  return object.kind === "CronJob" || (isConfig && mayHavePods);
 }
 
 /** Whether a restore has finished, but an edit of the spec would still discard it. */

@@ -4,6 +4,7 @@
  * including those that exclude them from pruning.
  */
 
+import { whyKept } from "@kvcluster/protocol";
 import type { KVCluster, Retention } from "../../api/types.ts";
 import { isOwnedByRetention } from "../../desired/metadata.ts";
 import { describeMutation, explains } from "../../desired/webhook-changes.ts";
@@ -11,6 +12,7 @@ import type { Observed, ObservedClaim, ObservedOwnership, ObservedShard } from "
 import { isShard } from "../../store.ts";
 import type { KubeAction } from "../action.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";
+import { isForeignClaim, isUnusedRestore } from "../facts/volumes.ts";
 import { neededSecrets } from "../secrets/secrets.ts";
 
 /**
@@ -56,10 +58,10 @@ export function planOwnership(observed: Observed): readonly KubeAction[] {
       .filter((claim) => !isBeingDeleted(claim))
       .filter(
         (claim) =>
-          claim.isOwned !== isClaimOwned(cluster, claim) ||
+          claim.isOwned !== isClaimOwned(observed, claim) ||
           lacksMetadata(observed, "PersistentVolumeClaim", claim),
       )
-      .map((claim) => patchClaim(cluster, claim)),
+      .map((claim) => patchClaim(observed, claim)),
   ];
 }
 
@@ -70,7 +72,7 @@ export function planSavedStatus(observed: Observed): readonly KubeAction[] {
     .filter(({ name, unsaved = [] }) =>
       lacksMetadata(observed, "PersistentVolumeClaim", { name, lacks: unsaved }),
     )
-    .map((claim) => patchClaim(observed.cluster, claim));
+    .map((claim) => patchClaim(observed, claim));
 }
 
 /** The existing Secrets that the operator generated, including those with certificates. */
@@ -91,21 +93,22 @@ function generatedSecrets({
 }
 
 /** Whether a volume claim is deleted with the KVCluster, as it always is in mid-restore. */
-function isClaimOwned(cluster: KVCluster, { isForRestore }: ObservedClaim): boolean {
+function isClaimOwned(observed: Observed, claim: ObservedClaim): boolean {
+  const { cluster } = observed;
   // Treat a shard as restored once its spec requests no restore, even without a cluster ID.
   const isRestored = isShard(cluster) && cluster.spec.bootstrap.restore === undefined;
-  return (
-    isOwnedByRetention(cluster) ||
-    (isForRestore === true && cluster.status?.clusterId === undefined && !isRestored)
-  );
+  const holds = isUnusedRestore(observed, claim) && !isRestored ? "backup" : "unknown";
+  // `whenDeleted: Delete` names this store's volumes, but not those that another one left behind.
+  const isNamed = isOwnedByRetention(cluster) && !isForeignClaim(cluster, claim);
+  return whyKept({ type: "volume", holds, isNamed }) === null;
 }
 
-function patchClaim(cluster: KVCluster, claim: ObservedClaim): KubeAction {
+function patchClaim(observed: Observed, claim: ObservedClaim): KubeAction {
   return {
     type: "setOwned",
     kind: "PersistentVolumeClaim",
     name: claim.name,
-    isOwned: isClaimOwned(cluster, claim),
+    isOwned: isClaimOwned(observed, claim),
   };
 }
 

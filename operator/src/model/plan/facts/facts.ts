@@ -3,7 +3,12 @@
  * claim and node of each ordinal. Steps and conditions read these instead of `Observed`.
  */
 
-import type { BackupStatus, ClusterStatus } from "@kvcluster/protocol";
+import {
+  type BackupStatus,
+  type ClusterStatus,
+  findHistories,
+  type Histories,
+} from "@kvcluster/protocol";
 import type {
   EncryptionStatus,
   KVCluster,
@@ -32,12 +37,15 @@ import { tlsStatusOf } from "../secrets/certificates.ts";
 import { encryptionStatusOf } from "../secrets/key-rotation.ts";
 import { startErrors } from "../secrets/secrets.ts";
 import { type ShardingFacts, shardingOf } from "../sharding/facts.ts";
+import { whyCopyIsAttached } from "./copy.ts";
 import { type Instance, instancesOf } from "./instances.ts";
+import type { Leadership } from "./leader.ts";
 import { type MemberFact, membersOf } from "./members.ts";
 import { whyPaused } from "./paused.ts";
 import { inheritedStatus } from "./recreation.ts";
 import { extraMembers, storageMoveOf } from "./storage-move.ts";
 import { hasForgottenStore, reportsRollback, storeViewsOf } from "./store-views.ts";
+import { type Volumes, volumesOf } from "./volumes.ts";
 
 export interface Quorum {
   readonly voters: number;
@@ -65,8 +73,14 @@ export interface Facts {
   readonly conflictingIds: readonly string[];
   /** The cluster status that the leader reported. Null if no leader is known for sure. */
   readonly leaderView: ClusterStatus | null;
-  /** Whether the leader reports that this shard has lost committed writes. */
+  /** Whether a quorum counts for nothing, because its history may lack committed writes. */
   readonly isRolledBack: boolean;
+  readonly contradictedBy: Leadership["contradictedBy"];
+  /** The two sides, if the nodes that respond have different histories. */
+  readonly histories: Histories | null;
+  readonly volumes: Volumes;
+  /** What a copy still shares with its original, so that it can't be recovered yet. */
+  readonly copyErrors: readonly string[];
   /** Whether this shard was rolled back to before it joined, so that it has nothing to recover. */
   readonly hasForgottenStore: boolean;
   /** The members by ordinal, as the leader reports them or else as the status records them. */
@@ -115,9 +129,9 @@ export function factsOf(observed: Observed): Facts {
   const instances = instancesOf(observed, store);
   const members = membersOf(cluster, store, instances);
   // Don't run an accepted KVRestore while the store has a quorum again, which can happen by itself.
-  const isRolledBack = reportsRollback(observed, store);
-  const isServing =
-    (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members) && !isRolledBack;
+  const isRolledBack = store.contradictedBy !== null || reportsRollback(observed, store);
+  const isDisputed = isRolledBack || instances.some(({ state }) => state === "rolledBack");
+  const isServing = (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members) && !isDisputed;
   const recovery = isServing ? null : recoveryOf(observed);
   const storageMove = storageMoveOf(observed, members);
   const wanted = wantedReplicas(observed, store) + extraMembers(cluster, storageMove);
@@ -135,6 +149,10 @@ export function factsOf(observed: Observed): Facts {
     conflictingIds: store.conflict,
     leaderView: store.leaderView,
     isRolledBack,
+    contradictedBy: store.contradictedBy,
+    histories: findHistories(store.views),
+    volumes: volumesOf(observed, store, instances),
+    copyErrors: whyCopyIsAttached(observed),
     hasForgottenStore: hasForgottenStore(observed, store),
     members,
     quorum: countQuorum(members),
@@ -144,7 +162,10 @@ export function factsOf(observed: Observed): Facts {
     updateRevision: revisionOf(statefulSet),
     formerKeys: observed.certificates?.formerKeys ?? null,
     startErrors: startErrors(observed),
-    replicas: recovery === null ? replicasOf(observed, store, wanted) : 0,
+    replicas:
+      recovery === null && cluster.status?.copyOf === undefined
+        ? replicasOf(observed, store, wanted)
+        : 0,
     whenDeleted: appliedRetention(observed),
     storageMove,
     tls: tlsStatusOf(observed),

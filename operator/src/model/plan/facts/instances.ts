@@ -10,7 +10,8 @@ import type { StoreViews } from "./store-views.ts";
  * - `blank`: it has no data, and can bootstrap or join.
  * - `silent`: it responded, but didn't report its identity.
  * - `incompatible`: its version is older than its data, which is intact and must be kept.
- * - `removed`: its node ID is no longer a member, and never will be again.
+ * - `removed`: the leader doesn't list its node ID. That alone is no reason to delete its data.
+ * - `rolledBack`: it has stopped, because its history lacks committed writes.
  * - `foreign`: it has the data of another cluster.
  */
 export type MemberState =
@@ -23,6 +24,7 @@ export type MemberState =
   | "corrupt"
   | "incompatible"
   | "removed"
+  | "rolledBack"
   | "foreign";
 
 export interface Instance {
@@ -58,7 +60,7 @@ function memberStateOf(node: NodeView | null, store: StoreViews): MemberState {
   if (phase === "starting" || phase === "blank") return phase;
   if (phase === "corrupt" || phase === "incompatible") return phase;
   if (status !== null && status.clusterId !== store.clusterId) return "foreign";
-  if (phase === "removed") return "removed";
+  if (phase === "removed" || phase === "rolledBack") return phase;
   if (status === null) return "silent";
   const { leaderView } = store;
   if (leaderView === null) return "joined";
@@ -103,9 +105,6 @@ export function isStuck(pod: ObservedPod, now: number): boolean {
   return (pod.phase !== "Running" || !pod.isStarted) && waited > STUCK_AFTER_MS;
 }
 
-/** How a condition describes a node that reports that its shard isn't part of a store. */
-export const WAITS_TO_JOIN = "waits for its shard to join the store";
-
 /** Why a node isn't ready, for a condition's message. Omits numbers that keep changing. */
 export function describeInstance({ name, pod, node, state }: Instance): string {
   if (pod === null) return `pod ${name} does not exist yet`;
@@ -118,8 +117,9 @@ export function describeInstance({ name, pod, node, state }: Instance): string {
   if (!pod.isReady && pod.problem !== null) return `pod ${name}: ${pod.problem}`;
   if (state === "unreachable") return `${name} does not respond`;
   if (state === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;
+  if (state === "rolledBack") return `${name} was rolled back`;
   if (state !== "joined") return `${name} is ${state}`;
-  if (isDetached({ node })) return `${name} ${WAITS_TO_JOIN}`;
+  if (isDetached({ node })) return `${name} waits for its shard to join the store`;
   if (!pod.isReady && node?.type === "responded" && node.isReady) {
     return `pod ${name} is not ready, although its node is`;
   }

@@ -16,6 +16,7 @@ function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
   const instance = facts.instances.find((one) => one.name === name);
   const state = instance?.state;
   if (state === "blank" || state === "corrupt") return `${name} is ${state}`;
+  if (state === "rolledBack") return `${name} was rolled back`;
   if (state === "foreign") return `${name} has the data of another cluster`;
   // Don't count a node that reports its own removal as lost: the member list is just outdated.
   if (state === "removed") return null;
@@ -86,7 +87,9 @@ export function whyRecoveryIsRequired(facts: Facts): string | null {
   if (lost.length === 0 || left >= quorum.needed) return null;
   if (otherVoterSets(facts).some((voters) => mayFormQuorum(facts, voters))) return null;
   const { name, namespace } = cluster.metadata;
-  const survivors = members.filter((member) => whyDataIsGone(facts, member) === null);
+  const survivors = members.filter(
+    (member) => member.instance?.state === "rolledBack" || whyDataIsGone(facts, member) === null,
+  );
   // Tell the user to keep corrupt members' volumes, which may hold the latest writes' only copy.
   const corrupt = members.filter(({ instance }) => instance?.state === "corrupt");
   const keep =

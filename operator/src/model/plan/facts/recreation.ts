@@ -26,7 +26,13 @@ export function inheritedStatus({ cluster, claims }: Observed): SavedStatus | nu
 export function withInheritedStatus(observed: Observed): Observed {
   const { cluster } = observed;
   if (cluster.status?.clusterId !== undefined) return observed;
-  const { clusterId: savedId, restore, joined: _j, ...saved } = inheritedStatus(observed) ?? {};
+  const {
+    clusterId: savedId,
+    restore,
+    joined: _j,
+    namespace: _n,
+    ...saved
+  } = inheritedStatus(observed) ?? {};
   const plan = restore !== undefined && resumesRestore(observed) ? { restore } : {};
   const status = { ...saved, ...plan, ...cluster.status };
   const withStatus = (one: KVClusterStatus): Observed => ({

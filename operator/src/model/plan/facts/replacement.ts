@@ -1,12 +1,3 @@
-/**
- * Which members need a replacement, for how long they have been missing, and which ones were
- * replaced recently. steps/replace-member.ts acts on these facts.
- *
- * A member needs a replacement if its volume or machine is lost, corrupt or unreachable. Problems
- * that a new volume can't fix don't count: a pod that crashes, can't be scheduled or lacks a
- * Secret, a wrong image, or a learner that is catching up.
- */
-import { isFromOtherCluster } from "../../api/saved-status.ts";
 import type { MissingStatus } from "../../api/types.ts";
 import { ordinalOf } from "../../names.ts";
 import { compareQuantities } from "../../quantity.ts";
@@ -83,12 +74,6 @@ export function whyDataIsAtRisk({ claim }: Instance): string | null {
   return claim?.isDeleting === true
     ? `volume claim ${claim.name} was deleted, and its data exists only as long as the pod`
     : null;
-}
-
-/** The ID of the earlier cluster that left this bound claim behind. Null if there is none. */
-export function foreignClusterOf({ cluster }: Facts, { claim }: Instance): string | null {
-  if (claim?.savedStatus === undefined || claim.phase === "Pending") return null;
-  return isFromOtherCluster(claim.savedStatus, cluster) ? claim.savedStatus.clusterId : null;
 }
 
 /** Why a node is cut off from its volume or machine, so that it needs replacing. Null if not. */

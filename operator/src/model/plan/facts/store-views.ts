@@ -4,6 +4,7 @@ import { archiveRestoreOf, needsNewVolumes } from "../../desired/archive/locatio
 import { restoreRequestOf, restoreSourceOf } from "../../desired/archive/pods.ts";
 import type { NodeView, Observed, ObservedClaim } from "../../observed.ts";
 import { isShard } from "../../store.ts";
+import { type Leadership, leadershipOf, responseOf } from "./leader.ts";
 
 /** The cluster status that each participating node reported. */
 function statusesOf(nodes: readonly NodeView[]): readonly ClusterStatus[] {
@@ -13,15 +14,14 @@ function statusesOf(nodes: readonly NodeView[]): readonly ClusterStatus[] {
   });
 }
 
-export interface StoreViews {
+export interface StoreViews extends Leadership {
   /** The cluster ID from the status, or else from the nodes. Null if there is no store yet. */
   readonly clusterId: string | null;
   /** The cluster IDs that the nodes report, if they disagree and the status records none. */
   readonly conflict: readonly string[];
   /** The responses of this cluster's nodes. */
   readonly views: readonly ClusterStatus[];
-  /** The cluster status that the leader reported. Null if no leader is known for sure. */
-  readonly leaderView: ClusterStatus | null;
+
   /** The response with the highest commit index. */
   readonly newestView: ClusterStatus | null;
 }
@@ -38,10 +38,21 @@ export function resumesRestore({ cluster, claims }: Observed): boolean {
   return request !== undefined && request === restoreRequestOf(cluster);
 }
 
+/** Whether a deleted parent restored only some shards, and this one asks for no restore. */
+export function dropsRestore(observed: Observed): boolean {
+  const { cluster, claims, shards = [] } = observed;
+  if (cluster.spec.bootstrap.restore !== undefined || resumesRestore(observed)) return false;
+  const saved = claims.find((one) => !isBeingDeleted(one) && one.savedStatus)?.savedStatus;
+  const restored = shards.filter((shard) => shard.claims.some(({ savedStatus }) => savedStatus));
+  return (saved?.sharding?.unrestored ?? []).some((one) =>
+    restored.every(({ number }) => number !== one),
+  );
+}
+
 /** Whether a KVCluster without a cluster ID may adopt the store on its existing volumes. */
 export function mayUseVolumes(observed: Observed): boolean {
   const { cluster, claims, statefulSet } = observed;
-  if (!needsNewVolumes(cluster)) return true;
+  if (!needsNewVolumes(cluster)) return !dropsRestore(observed);
   const { follow, promote } = archiveRestoreOf(cluster) ?? {};
   if (follow && promote === undefined) return false;
   if (resumesRestore(observed)) return true;
@@ -85,24 +96,17 @@ export function storeViewsOf(observed: Observed): StoreViews {
   const views = statuses.filter((status) => status.clusterId === clusterId);
   const newestView = [...views].sort(byKnowledge)[0] ?? null;
   const conflict = recorded === null && found.length > 1 ? found : [];
-  return { clusterId, conflict, views, leaderView: findLeaderView(views), newestView };
+  return { clusterId, conflict, views, ...leadershipOf(observed, views), newestView };
 }
 
 function byKnowledge({ node: a }: ClusterStatus, { node: b }: ClusterStatus): number {
   return b.commitIndex - a.commitIndex || a.id - b.id;
 }
 
-/** Returns the leader's status response, or null if none is from the highest known term. */
-function findLeaderView(views: readonly ClusterStatus[]): ClusterStatus | null {
-  const term = Math.max(0, ...views.map(({ node }) => node.term));
-  return views.find(({ node }) => node.role === "leader" && node.term === term) ?? null;
-}
-
-/** Whether the leader reports that its own cluster has lost committed writes. */
-export function reportsRollback({ nodes }: Observed, { leaderView }: StoreViews): boolean {
+/** Whether the leader reports its own rollback, as 0.1.0 does instead of stopping. */
+export function reportsRollback(observed: Observed, { leaderView }: StoreViews): boolean {
   if (leaderView === null) return false;
-  const responses = nodes.filter((node) => node.type === "responded");
-  const { shards = [] } = responses.find(({ status }) => status === leaderView)?.shards ?? {};
+  const { shards = [] } = responseOf(observed, leaderView)?.shards ?? {};
   return shards.some(
     ({ clusterId, rolledBack }) => rolledBack && clusterId === leaderView.clusterId,
   );
@@ -113,14 +117,12 @@ export function reportsRollback({ nodes }: Observed, { leaderView }: StoreViews)
  * the parent can tell them from those of a new or a recovered shard.
  */
 export function hasForgottenStore(observed: Observed, store: StoreViews): boolean {
-  const { leaderView } = store;
   const { parent, nodes } = observed;
   const { shards = [] } = parent?.status?.sharding ?? {};
   return (
-    leaderView !== null &&
-    shards.some(({ rolledBackId }) => rolledBackId === leaderView.clusterId) &&
+    shards.some(({ rolledBackId }) => rolledBackId === store.clusterId) &&
     nodes.some(
-      (node) => node.type === "responded" && node.status === leaderView && node.isDetached,
+      (node) => node.type === "responded" && node.status?.node.role === "leader" && node.isDetached,
     ) &&
     !reportsRollback(observed, store)
   );

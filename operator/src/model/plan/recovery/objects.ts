@@ -22,7 +22,9 @@ export function planRecovery(
 ): readonly KubeAction[] {
   if (recovery === null) return [...planPods(observed, []), ...supersedeOldClaims(observed)];
   const { inspections, salvage } = recovery;
-  const { skipArchive } = recovery.request.spec.salvage;
+  // A copy's archive would be the original's.
+  const skipArchive =
+    recovery.request.spec.salvage.skipArchive || observed.cluster.status?.copyOf !== undefined;
   const wanted = inspections.map(
     (job): WantedPod => ({ ...job, object: buildInspectionPod(inputs, job) }),
   );

@@ -12,6 +12,7 @@ import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 import { READY_PODS_WAIT_MS } from "../limits.ts";
+import { describeChoice } from "../status/rollback.ts";
 import type { Recovery } from "./state.ts";
 
 /** Reasons of a KVRestore's conditions. `docs/operations/recovery.md` explains each one. */
@@ -27,7 +28,10 @@ interface Verdict {
   readonly message: string;
   /** Whether the KVRestore can't continue until a person intervenes. */
   readonly isBlocked?: boolean;
-  readonly details?: Pick<KVRestoreStatus, "volumes" | "source" | "newest" | "clusterId" | "keys">;
+  readonly details?: Pick<
+    KVRestoreStatus,
+    "volumes" | "histories" | "source" | "newest" | "clusterId" | "keys"
+  >;
 }
 
 /**
@@ -97,13 +101,17 @@ function admit(facts: Facts, request: KVRestore): Verdict {
   if (risks.length > 0) {
     return { phase: "Pending", reason: "UnsafeToStop", message: risks.join("; "), isBlocked: true };
   }
-  return { phase: "Running", reason: "Stopping", message: "stopping the nodes" };
+  const details = facts.histories === null ? {} : { histories: describeChoice(facts.histories) };
+  return { phase: "Running", reason: "Stopping", message: "stopping the nodes", details };
 }
 
 /** Rejects or delays a KVRestore while there may be a quorum. Returns null if there is none. */
 function checkQuorum(facts: Facts, request: KVRestore): Verdict | null {
   const { needed } = facts.quorum;
-  const voters = facts.members.filter(({ isVoter }) => isVoter);
+  // Skipping the members that serve chooses the history of one that was rolled back.
+  const hasChoice = facts.instances.some(({ state }) => state === "rolledBack");
+  const skipped = hasChoice ? request.spec.salvage.skipMembers : [];
+  const voters = facts.members.filter(({ isVoter, name }) => isVoter && !skipped.includes(name));
   const responding = voters.filter(({ takesPart }) => takesPart);
   if (responding.length >= needed) {
     const count = `${responding.length} of ${voters.length} voters respond`;
@@ -147,7 +155,7 @@ function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
         `copy ${paths.dataDir} from the pod for "kv snapshot salvage", or add ${name} to ` +
         "spec.salvage.skipMembers to give the data up",
     );
-  return [...atRisk, ...facts.startErrors];
+  return [...atRisk, ...facts.startErrors, ...facts.copyErrors];
 }
 
 function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recovery): Verdict {
@@ -207,5 +215,6 @@ function toStatus({ metadata, status }: KVRestore, verdict: Verdict, now: number
     const lastTransitionTime = before?.lastTransitionTime ?? formatTime(now);
     return { type, status: value, reason, message, observedGeneration, lastTransitionTime };
   });
-  return { observedGeneration, phase, conditions, ...details };
+  const { histories } = status ?? {};
+  return { observedGeneration, phase, conditions, ...(histories && { histories }), ...details };
 }

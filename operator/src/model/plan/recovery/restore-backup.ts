@@ -7,12 +7,17 @@
 import { archiveRestoreOf } from "../../desired/archive/location.ts";
 import type { DesiredInputs } from "../../desired/inputs.ts";
 import { buildRestorePod } from "../../desired/restore.ts";
-import { restorePodName } from "../../names.ts";
+import { restorePodName, SAVED_STATUS_ANNOTATION } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
 import { createRestoreClaim, planArchiveObjects, syncPod } from "../archive/objects.ts";
 import { archiveStateOf } from "../archive/restore.ts";
-import { hasOutdatedRestore, isBeingDeleted, resumesRestore } from "../facts/store-views.ts";
+import {
+  dropsRestore,
+  hasOutdatedRestore,
+  isBeingDeleted,
+  resumesRestore,
+} from "../facts/store-views.ts";
 import { startErrors } from "../secrets/secrets.ts";
 import { DISCARDING, type RestoreState } from "./restore-state.ts";
 
@@ -24,6 +29,7 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
   const { cluster, statefulSet, claims, restorePod } = observed;
   if (clusterId !== null) return null;
   if (hasOutdatedRestore(observed)) return DISCARDING;
+  if (dropsRestore(observed)) return { type: "blocked", why: describeDroppedRestore(observed) };
   const archive = archiveRestoreOf(cluster);
   if (archive !== null) return archiveStateOf(observed, archive);
   if (statefulSet !== null || resumesRestore(observed)) return null;
@@ -47,6 +53,15 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
   const errors = startErrors(observed);
   if (errors.length > 0) return { type: "waiting", why: errors.join("; ") };
   return podStateOf(observed);
+}
+
+function describeDroppedRestore({ cluster, claims }: Observed): string {
+  return (
+    "an earlier KVCluster restored only some shards. To restore the others, set its " +
+    "spec.bootstrap and spec.backup again. To go on without their keys: kubectl -n " +
+    `${cluster.metadata.namespace} annotate pvc ${claims.map(({ name }) => name).join(" ")} ` +
+    `${SAVED_STATUS_ANNOTATION}-`
+  );
 }
 
 function podStateOf({ cluster, restorePod }: Observed): RestoreState {

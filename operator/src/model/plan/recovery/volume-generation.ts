@@ -52,6 +52,7 @@ function withRecovery(status: KVClusterStatus, claims: readonly ObservedClaim[])
     .find((ids) => ids !== null && ids.from === status.clusterId);
   if (recovered == null) return status;
   // Drop the status fields that describe the members from before the recovery.
-  const { members: _m, leader: _l, replacing: _r, storageMove: _s, ...kept } = status;
+  const { members: _m, leader: _l, replacing: _r, storageMove: _s, ...rest } = status;
+  const { history: _h, copyOf: _c, ...kept } = rest;
   return { ...kept, clusterId: recovered.to, recoveredFrom: recovered.from };
 }

@@ -4,13 +4,19 @@
  * need (docs/adr/0007-key-rotation.md). A deleted key can't be recreated, so a key must never be
  * deleted on a guess.
  */
+
+import { whyKept } from "@kvcluster/protocol";
 import type { EncryptionStatus } from "../../api/types.ts";
 import { keyRingSecretName } from "../../desired/pod/volumes.ts";
-import type { Observed, ObservedKeyRing, ReportedKeys } from "../../observed.ts";
+import { podName } from "../../names.ts";
+import type { Observed, ObservedClaim, ObservedKeyRing, ReportedKeys } from "../../observed.ts";
 import { durationMs, formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import { mayArchiveNeed } from "../archive/report.ts";
 import { storeViewsOf } from "../facts/store-views.ts";
+import { deletionCommand } from "../facts/volumes.ts";
+import { DEGRADED_AFTER_MS } from "../limits.ts";
+import type { Problem } from "../status/condition.ts";
 
 /** Nodes accept 256 keys. The rest is reserved for manual rotations. */
 export const RING_KEYS_MAX = 200;
@@ -81,14 +87,53 @@ export function planKeyRotation(observed: Observed): readonly KubeAction[] {
   const isSettled = status.olderKeys.every(({ id }) => isUnneeded(reported, ring, id));
   if (!isSettled || reported?.sealingKey !== ring.active) return [];
   const change = { secret: keyRingSecretName(cluster), activeKey: ring.active };
-  const old = status.olderKeys.filter(
-    ({ id, unneededSince }) =>
-      isDue(unneededSince, deleteOldKeysAfter, now) && !mayArchiveNeed(observed, id),
-  );
+  const claims = silentClaims(observed).map(({ name }) => name);
+  const old = status.olderKeys.filter(({ id, unneededSince }) => {
+    const neededBy = [...claims, ...(mayArchiveNeed(observed, id) ? ["the archive"] : [])];
+    return (
+      isDue(unneededSince, deleteOldKeysAfter, now) && whyKept({ type: "key", neededBy }) === null
+    );
+  });
   if (old.length > 0) return [{ type: "deleteKeys", ...change, keys: old.map(({ id }) => id) }];
   const isBelowLimit = ring.keys.length < RING_KEYS_MAX;
   const isOld = isDue(status.activeSince, rotateEvery, now);
   return isBelowLimit && isOld ? [{ type: "rotateKey", ...change }] : [];
+}
+
+/** Returns the claims of all shards that no member uses, so that nobody reports their keys. */
+function silentClaims(observed: Observed): readonly ObservedClaim[] {
+  const { cluster, claims, inactiveClaims = [], shards = [] } = observed;
+  const { members: own = [] } = storeViewsOf(observed).leaderView ?? cluster.status ?? {};
+  const groups = [
+    { name: cluster.metadata.name, members: own, claims },
+    ...shards.map(({ cluster: shard, claims }) => ({
+      name: shard?.metadata.name ?? "",
+      members: shard?.spec.shardOf?.leaving ? [] : (shard?.status?.members ?? []),
+      claims,
+    })),
+  ];
+  const unused = groups.flatMap(({ name, members, claims }) =>
+    claims.filter(
+      ({ ordinal, isSuperseded }) =>
+        isSuperseded || members.every((one) => one.name !== podName(name, ordinal)),
+    ),
+  );
+  return [...inactiveClaims, ...unused].filter((one) => !one.isDeleting && !one.isUnprovisioned);
+}
+
+/** Reports old encryption keys that are due for deletion, but are kept for unused claims. */
+export function findKeptKeys(observed: Observed): readonly Problem[] {
+  const { cluster, now } = observed;
+  const due = cluster.status?.encryption?.olderKeys.find(({ unneededSince }) =>
+    isDue(unneededSince, cluster.spec.encryption.deleteOldKeysAfter, now),
+  );
+  if (due === undefined) return [];
+  const claims = silentClaims(observed);
+  const why = whyKept({ type: "key", neededBy: claims.map(({ name }) => name) });
+  if (why === null) return [];
+  const remedy = `To give their data up: ${deletionCommand(cluster, claims)}`;
+  const message = `encryption key ${due.id} is kept, because ${why}. ${remedy}`;
+  return [{ reason: "DataKept", message, grace: { symptom: "KeyKept", ms: DEGRADED_AFTER_MS } }];
 }
 
 /** Returns why the operator must not change a key ring, or null if it may. */

@@ -66,7 +66,10 @@ function holdsData({ cluster, claims }: Observed): boolean {
   return (
     cluster.status?.clusterId !== undefined ||
     claims.some(
-      (claim) => claim.phase === "Bound" && !isBeingDeleted(claim) && claim.isEmpty !== true,
+      (claim) =>
+        (claim.phase === "Bound" || claim.savedStatus !== undefined) &&
+        !isBeingDeleted(claim) &&
+        claim.isEmpty !== true,
     )
   );
 }
@@ -78,7 +81,8 @@ function holdsData({ cluster, claims }: Observed): boolean {
  */
 function isIrreplaceable(observed: Observed, contents: Contents | null): boolean {
   if (contents === "keyRing") return beginsWithFile(observed.cluster) || holdsData(observed);
-  return contents === "peerSecret" && holdsData(observed);
+  const isCopy = observed.cluster.status?.copyOf !== undefined;
+  return contents === "peerSecret" && holdsData(observed) && !isCopy;
 }
 
 function isUnmanaged({ unmanaged }: Observed, name: string): boolean {

@@ -20,6 +20,7 @@ import {
   hasJoined,
   isJoined,
   isSettled,
+  keptClaims,
   type ShardFact,
   type ShardingFacts,
 } from "./facts.ts";
@@ -38,18 +39,25 @@ export function removalGrace({ name }: ShardFact): Grace {
   return { symptom: `ShardRemoved/${name}`, ms: SHARD_REMOVED_AFTER_MS };
 }
 
+/** The proof must also be in the parent's status, where it outlives the shard's KVCluster. */
+function isProvenEmpty({ facts, sharding }: Parent, shard: ShardFact): boolean {
+  const records = [sharding.transient, facts.cluster.status?.sharding?.transient];
+  return records.every((transient) => keptClaims(shard, transient).length === 0);
+}
+
 export function planShardChildren(parent: Parent): readonly KubeAction[] {
   const actions: KubeAction[] = [];
   let hasTurn = parent.isSettled;
   for (const shard of parent.sharding.shards) {
     // Postpone a shard's removal during hibernation, when no node can confirm the shard map.
     const isStopping = parent.facts.cluster.spec.replicas === 0 && shard.cluster !== null;
-    const isRemoved = shard.state === "Removing" && !isStopping;
+    const isRemoved = shard.state === "Removing" && !isStopping && isProvenEmpty(parent, shard);
     const planned = isRemoved ? planRemoval(parent, shard) : planSpec(parent, shard, hasTurn);
     actions.push(...planned);
     if (isJoined(shard)) hasTurn &&= planned.length === 0 && isSettled(shard.cluster);
   }
-  if (parent.facts.spec.replicas > 0) return actions;
+  const { spec, cluster } = parent.facts;
+  if (spec.replicas > 0 && cluster.status?.copyOf === undefined) return actions;
   return [...actions, ...parent.sharding.orphans.flatMap(stopOrphan)];
 }
 
@@ -72,7 +80,12 @@ function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly 
   if (conflict !== null || live?.metadata.deletionTimestamp !== undefined) return [];
   // Wait for the shard map before creating a shard, as the map may show that it already exists.
   const isDue = (hasTurn && parent.sharding.map !== null) || isFollower(parent, shard);
-  const mayStart = isDue && isAnnounced(parent, shard);
+  // A shard that has left only its claims starts again, to show that they're empty.
+  const isAsked =
+    shard.state === "Removing" &&
+    parent.sharding.map !== null &&
+    keptClaims(shard, parent.sharding.transient).length > 0;
+  const mayStart = isAsked || (isDue && isAnnounced(parent, shard));
   if (live === null && !isJoined(shard) && !mayStart) return [];
   const wanted = wantedSpec(parent, shard);
   const given = live === null ? null : givenSpec(live);
@@ -99,7 +112,8 @@ function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
 /** Whether a shard is stopped or stuck, so that it gets a new spec without waiting its turn. */
 function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
   const available = conditionOf(live?.status, "Available");
-  if (given?.replicas === 0 || available?.reason === "Recovering") return true;
+  if (given?.replicas === 0 || given?.shardOf?.leaving || available?.reason === "Recovering")
+    return true;
   // A shard that only lacks a member or space isn't stuck, or it would get an untested spec.
   const task = conditionOf(live?.status, "Progressing")?.reason ?? "";
   const isWorking =
@@ -136,6 +150,7 @@ function wantedSpec(parent: Parent, shard: ShardFact): KVClusterSpec {
     uid,
     number,
     joined: mayHaveKeys(parent, shard),
+    ...(shard.state === "Removing" && { leaving: true }),
     ...(bootstrap.restore === undefined ? {} : { restoreTime }),
     ...(restartedAt === undefined ? {} : { restartedAt }),
   };

@@ -1,11 +1,12 @@
 /** What the shards add to the conditions and Events of their parent. Each message names a shard. */
-import type { Condition, KVClusterStatus } from "../../api/types.ts";
+import type { Condition, KVCluster, KVClusterStatus } from "../../api/types.ts";
 import type { EventIntent } from "../action.ts";
+import { deletionCommand } from "../facts/volumes.ts";
 import { DEGRADED_AFTER_MS, STUCK_AFTER_MS, stallsAfterMs } from "../limits.ts";
 import { conditionOf, type Finding, type Problem } from "../status/condition.ts";
 import type { AvailableReason, ProgressingReason } from "../status/reasons.ts";
 import { event } from "../steps/step.ts";
-import { isJoined, isSettled, type ShardFact, type ShardingFacts } from "./facts.ts";
+import { isJoined, isSettled, keptClaims, type ShardFact, type ShardingFacts } from "./facts.ts";
 import { isAvailable } from "./status.ts";
 
 type Progress = Finding<ProgressingReason>;
@@ -53,7 +54,7 @@ export function findStoreAvailable(
   return { status: "False", reason: "ShardUnavailable", message: messages.join("; ") };
 }
 
-export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
+export function findShardProblems(parent: KVCluster, sharding: ShardingFacts): readonly Problem[] {
   const reason = "ShardDegraded";
   const down = unavailableOf(sharding);
   const problems = sharding.shards.flatMap((shard): Problem | readonly Problem[] => {
@@ -61,7 +62,7 @@ export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
       const message = about(shard, shard.conflict);
       return { reason, message, stallsAfterMs: stallsAfterMs.rejected };
     }
-    if (shard.state === "Removing") return [];
+    if (shard.state === "Removing") return findKept(parent, sharding, shard);
     const [stalled, degraded] = [reportOf(shard, "Stalled"), reportOf(shard, "Degraded")];
     const all: readonly Problem[] =
       degraded?.status === "True" ? [{ reason, message: about(shard, degraded.message) }] : [];
@@ -76,6 +77,22 @@ export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
     return { reason, message: whyUnavailable(shard), grace, stallsAfterMs: stallsAfterMs.slow };
   });
   return [...problems, ...findMapProblems(sharding)];
+}
+
+function findKept(
+  parent: KVCluster,
+  { map, transient }: ShardingFacts,
+  shard: ShardFact,
+): readonly Problem[] {
+  const claims = keptClaims(shard, transient);
+  if (map === null || claims.length === 0) return [];
+  const message = about(
+    shard,
+    "it may have keys, but the shard map lacks it. If shard 0 was rolled back, put its latest " +
+      `volumes back. To give the keys up: ${deletionCommand(parent, claims)}`,
+  );
+  const grace = { symptom: `DataKept/${shard.name}`, ms: STUCK_AFTER_MS };
+  return [{ reason: "DataKept", message, grace, stallsAfterMs: stallsAfterMs.rejected }];
 }
 
 function findMapProblems({ map, reported }: ShardingFacts): readonly Problem[] {
@@ -144,7 +161,7 @@ function describeChange({ map, wanted }: ShardingFacts, shard: ShardFact): strin
         ? "drained; it serves its history for spec.sharding.retainSeconds"
         : "draining";
     case "Removing":
-      return "it has left the store, and is being deleted";
+      return "it has left the store, and is deleted once it confirms that it has no keys";
   }
 }
 

@@ -2,16 +2,15 @@
  * What shard 0's KVCluster (the parent) knows about the other shards. Membership comes from a shard
  * map confirmed in this reconcile. Without one, each shard keeps its state from the status.
  */
-import type { ShardsResponse } from "@kvcluster/protocol";
+import { type ShardsResponse, whyKept } from "@kvcluster/protocol";
 import type { KVCluster, ShardingStatus, ShardStatus } from "../../api/types.ts";
 import { restoreSpecOf } from "../../desired/archive/location.ts";
 import { restoreRequestOf } from "../../desired/archive/pods.ts";
 import { isEdited } from "../../desired/shard.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import { SHARDS_MAX, shardName } from "../../names.ts";
-import type { Observed, ObservedShard } from "../../observed.ts";
+import type { Observed, ObservedClaim, ObservedShard } from "../../observed.ts";
 import { hasSharding } from "../../store.ts";
-import { WAITS_TO_JOIN } from "../facts/instances.ts";
 import { inheritedStatus } from "../facts/recreation.ts";
 import { isBeingDeleted, resumesRestore, type StoreViews } from "../facts/store-views.ts";
 import { conditionOf } from "../status/condition.ts";
@@ -86,7 +85,8 @@ export function shardingOf(observed: Observed, store: StoreViews): ShardingFacts
   // After a rollback, no shard counts as leaving, because the map's version may catch up.
   const isRolledBack = isOwn && isOutdated && leaderView?.clusterId === recorded?.mapClusterId;
   const kept = isRolledBack ? [] : (recorded?.transient ?? []);
-  const transient = map === null ? kept : shards.flatMap((shard) => toTransient(shard, wanted));
+  const transient =
+    map === null ? kept : shards.flatMap((shard) => toTransient(shard, wanted, recorded));
   return { wanted, reported, map, shards, unrestored, restore, transient, orphans };
 }
 
@@ -110,13 +110,18 @@ export function clusterIdOf({ cluster, claims }: ObservedShard): string | undefi
   return cluster?.status?.clusterId ?? saved?.clusterId;
 }
 
-function toTransient(shard: ShardFact, wanted: number): ShardingFacts["transient"] {
+function toTransient(
+  shard: ShardFact,
+  wanted: number,
+  recorded?: ShardingStatus,
+): ShardingFacts["transient"] {
   const { number, state, conflict } = shard;
   if (isJoined(shard) ? number < wanted && state !== "Draining" : conflict !== null) return [];
   // Until a new shard has its KVCluster, the claims with its names are somebody else's.
   if (state === "Starting") return shard.cluster === null ? [] : [{ number }];
   const clusterId = clusterIdOf(shard);
-  return [{ number, ...(clusterId === undefined ? {} : { clusterId }) }];
+  const proof = state === "Removing" ? { emptyClaims: emptyClaimsOf(shard, recorded) } : {};
+  return [{ number, ...(clusterId === undefined ? {} : { clusterId }), ...proof }];
 }
 
 /** Whether the status expects that a shard map may lack a shard. Only such a shard is drained. */
@@ -193,10 +198,27 @@ export function hasJoined({ cluster, claims }: ObservedShard): boolean {
   return cluster?.spec.shardOf?.joined === true || claims.some((one) => one.savedStatus?.joined);
 }
 
-/** Whether a shard's nodes report that it isn't part of a store, and none of its pods is ready. */
-function waitsToJoin({ cluster, pods }: ObservedShard): boolean {
-  const { message = "" } = conditionOf(cluster?.status, "Available") ?? {};
-  return message.includes(WAITS_TO_JOIN) && !pods.some(({ isReady }) => isReady);
+/** Returns the claims that a leaving shard has confirmed to be empty since it was asked. */
+function emptyClaimsOf(
+  { cluster, number }: ShardFact,
+  recorded?: ShardingStatus,
+): readonly string[] {
+  if (cluster === null || cluster.metadata.deletionTimestamp !== undefined)
+    return recorded?.transient?.find((one) => one.number === number)?.emptyClaims ?? [];
+  const { emptyClaims = [], observedGeneration } = cluster.status ?? {};
+  return observedGeneration === cluster.metadata.generation ? emptyClaims : [];
+}
+
+/** Returns the claims that keep a shard from being deleted, although the shard map lacks it. */
+export function keptClaims(
+  { number, claims }: ShardFact,
+  transient: ShardingFacts["transient"] = [],
+): readonly ObservedClaim[] {
+  const { emptyClaims = [] } = transient.find((one) => one.number === number) ?? {};
+  return claims.filter(({ uid, isDeleting: isNamed, isUnprovisioned }) => {
+    const holds = isUnprovisioned || emptyClaims.includes(uid) ? "blank" : "unknown";
+    return whyKept({ type: "shardVolume", holds, isNamed, keys: null }) !== null;
+  });
 }
 
 /** Whether these are the objects of a starting or leaving shard that a current map lacks. */
@@ -243,9 +265,7 @@ function factOf(observed: Observed, maps: Maps, number: number): ShardFact | nul
     (before !== undefined && before.state !== "Starting") ||
     (!isOurs && isLeftOver(parent, found, maps));
   const isUnwanted = !isWanted && map !== null;
-  // A starting shard may have joined unnoticed before shard 0 was rolled back.
-  const isInDoubt = isUnwanted && hasJoined(found) && !waitsToJoin(found);
-  const isKnown = (isOurs && !isInDoubt) || hasLeft || joined !== null;
+  const isKnown = isOurs || hasLeft || joined !== null;
   const conflict = findConflict(parent, found, isKnown);
   const fact = { ...found, ...(conflict === null ? {} : NOTHING), name, conflict };
   if (joined !== null) return { ...fact, state: joined };

@@ -10,7 +10,8 @@ const MEBIBYTE = 1024 * 1024;
 /** Reports whether a shard is up and reachable. Requests for its keys also need shard 0. */
 export function isAvailable({ reported }: ShardingFacts, shard: ShardFact): boolean {
   const own = conditionOf(shard.cluster?.status, "Available");
-  if (!isJoined(shard) || own?.reason === "WritesRejected") return false;
+  if (!isJoined(shard) || own?.reason === "WritesRejected" || own?.reason === "RecoveryRequired")
+    return false;
   return reported?.shards[shard.number]?.available ?? own?.status === "True";
 }
 

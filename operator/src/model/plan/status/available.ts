@@ -13,6 +13,7 @@ import type { MemberFact } from "../facts/members.ts";
 import { describeRecovery } from "../recovery/report.ts";
 import { conditionOf, type Finding } from "./condition.ts";
 import type { AvailableReason } from "./reasons.ts";
+import { describeCopy, describeRollback } from "./rollback.ts";
 
 type Availability = Finding<AvailableReason>;
 
@@ -33,6 +34,8 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
     );
   }
   if (facts.recovery !== null) return unavailable("Recovering", describeRecovery(facts.recovery));
+  const copy = describeCopy(facts);
+  if (copy !== null) return unavailable("RecoveryRequired", copy);
   if (conflictingIds.length > 0) {
     return unavailable("ForeignData", `nodes belong to clusters ${conflictingIds.join(" and ")}`);
   }
@@ -49,8 +52,10 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
     const remedy = archive === null ? fromFile : `It is never bootstrapped again: ${archive}`;
     return unavailable("DataLost", [what, ...lostShardAdvice(facts.cluster), remedy].join(". "));
   }
-  if (facts.isRolledBack) return unavailable("RecoveryRequired", describeRollback(facts));
+
   if (facts.hasForgottenStore) return unavailable("RecoveryRequired", describeUnjoined(facts));
+  const rollback = describeRollback(facts);
+  if (rollback !== null) return unavailable("RecoveryRequired", rollback);
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
     const message = `${leader.name} is the leader; ${describeQuorum(quorum)}`;
@@ -58,13 +63,6 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   }
   const lost = whyRecoveryIsRequired(facts);
   return lost === null ? findWithoutLeader(facts) : unavailable("RecoveryRequired", lost);
-}
-
-function describeRollback({ cluster: { metadata } }: Facts): string {
-  return (
-    "the shard has lost committed writes, as after a restore of older volumes. Put its latest " +
-    `volumes back, or run: kubectl kv recover ${metadata.name} -n ${metadata.namespace}`
-  );
 }
 
 function describeUnjoined({ cluster, instances }: Facts): string {

@@ -14,10 +14,12 @@ import {
 import { findVolumeProblems } from "../facts/object-health.ts";
 import { lossOf, whyDataIsAtRisk, whyUnreachable } from "../facts/replacement.ts";
 import { podNotReady } from "../facts/symptoms.ts";
+import { describeKept } from "../facts/volumes.ts";
 import { DEGRADED_AFTER_MS, stallsAfterMs } from "../limits.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import type { Finding, Problem } from "./condition.ts";
 import type { AvailableReason, DegradedReason } from "./reasons.ts";
+import { describeStopped } from "./rollback.ts";
 
 export interface DegradedSources {
   readonly available: Finding<AvailableReason>;
@@ -59,12 +61,14 @@ export function findProblems(facts: Facts, sources: DegradedSources): readonly P
   return [
     ...(isLost ? [{ reason, message, stallsAfterMs: 0 }] : []),
     ...findForeign(facts),
+    ...findRolledBack(facts),
     ...(reason === "QuorumLost" ? [{ reason, message }] : []),
     ...errors,
     ...findBlocked(outcome),
     ...findStandbyProblems(facts),
     ...findIncompatible(facts),
     ...findDeletedClaims(facts),
+    ...findKeptClaims(facts),
     ...findSickMembers(facts),
     ...findRejected(facts),
     ...pods.filter((problem) => !hasNoQuorum || problem.reason === "PodFailing"),
@@ -90,6 +94,28 @@ function findForeign({ instances, conflictingIds, clusterId }: Facts): readonly 
   const ids = conflictingIds.length === 0 ? "another cluster" : conflictingIds.join(" and ");
   const message = `${names}: data of ${ids}${ours}; delete the claims that you don't need`;
   return [{ reason: "ForeignData", message, stallsAfterMs: stallsAfterMs.rejected }];
+}
+
+function findRolledBack(facts: Facts): readonly Problem[] {
+  const message = describeStopped(facts);
+  return message === null ? [] : [{ reason: "MemberRolledBack", message, stallsAfterMs: 0 }];
+}
+
+/** Finds the claims without a member that the operator would delete if it had the evidence. */
+function findKeptClaims(facts: Facts): readonly Problem[] {
+  if (facts.leaderView === null) return [];
+  const isRetained = facts.spec.storage.retention.whenScaled === "Retain";
+  return facts.instances.flatMap((instance): readonly Problem[] => {
+    const { ordinal, state, name } = instance;
+    const isWanted = ordinal < facts.replicas;
+    const isInTheWay =
+      state === "removed" || state === "corrupt" || whyUnreachable(facts, instance) !== null;
+    const isDue = memberAt(facts, instance) === null && (isWanted ? isInTheWay : !isRetained);
+    const message = isDue ? describeKept(facts, instance) : null;
+    if (message === null) return [];
+    const grace = { symptom: `DataKept/${name}`, ms: DEGRADED_AFTER_MS };
+    return [{ reason: "DataKept", message, grace, ...(isWanted && { stallsAfterMs: 0 }) }];
+  });
 }
 
 /** Finds members that were downgraded too far. Their data is intact, so they aren't replaced. */

@@ -136,6 +136,8 @@ function availabilityEvents(
 const DEGRADED_EVENTS: readonly EventReason[] = [
   "ForeignData",
   "Misconfigured",
+  "MemberRolledBack",
+  "DataKept",
   "ClaimDeleted",
   "MemberCorrupt",
   "MemberIncompatible",

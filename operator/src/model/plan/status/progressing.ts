@@ -8,6 +8,7 @@ import { isBeyondRepair } from "./available.ts";
 import { conditionOf, type Finding } from "./condition.ts";
 import type { DegradedSources } from "./degraded.ts";
 import type { ProgressingReason } from "./reasons.ts";
+import { describeStopped } from "./rollback.ts";
 
 type Progress = Finding<ProgressingReason>;
 
@@ -26,6 +27,8 @@ export function describeMutated(mutated: readonly string[]): string {
 function findProgress(facts: Facts, { available, outcome, children }: DegradedSources): Progress {
   const { act, pending } = outcome;
   const { spec } = facts;
+  const stopped = act === null && available.status === "True" ? describeStopped(facts) : null;
+  if (stopped !== null) return { status: "False", reason: "MemberRolledBack", message: stopped };
   if (spec.paused) {
     return {
       status: "False",

@@ -85,7 +85,12 @@ export function findStalledWork(obstacles: readonly Obstacle[], history: StallHi
     .map(({ name, attempt }) => (isNew ? `Tried/${generation}/${attempt}` : name));
   const symptoms = [...stall.symptoms, ...others.slice(0, ATTEMPTS_MAX - 1)];
   const before = conditionOf(live, "Stalled");
-  const isCircling = earlier.length > 0 && !isNew && before?.message.endsWith(NO_EFFECT) === true;
+  const hasHadNoEffect = earlier.some(
+    ({ name }) =>
+      name.startsWith("Stalled/") &&
+      hasLasted(history, { symptom: name, ms: stallsAfterMs.repeated }),
+  );
+  const isCircling = hasHadNoEffect && !isNew && before?.status === "True";
   const reason = conditionReasons.Progressing.find((one) => one === before?.reason);
   if (!isCircling || reason === undefined || stall.finding.status === "True")
     return { ...stall, symptoms };

@@ -50,6 +50,8 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
     ...(sharding && { sharding }),
     ...(clusterId === null ? {} : { clusterId }),
     ...lineageOf(cluster.status ?? {}),
+    history: facts.volumes.history,
+    ...(facts.volumes.emptyClaims && { emptyClaims: facts.volumes.emptyClaims }),
     image,
     ...(restartedAt === undefined ? {} : { restartedAt }),
     ...(backup && { backup }),
@@ -78,9 +80,10 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   };
 }
 
-/** Copies the status fields about past recoveries from the old status to the new one. */
-function lineageOf({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClusterStatus {
+/** Copies the status fields about the origin of the data from the old status to the new one. */
+function lineageOf({ recoveredFrom, volumeGeneration, copyOf }: KVClusterStatus): KVClusterStatus {
   return {
+    ...(copyOf === undefined ? {} : { copyOf }),
     ...(recoveredFrom === undefined ? {} : { recoveredFrom }),
     ...(volumeGeneration === undefined ? {} : { volumeGeneration }),
   };
@@ -98,7 +101,7 @@ function conditionsOf(
   const history = { live: cluster.status ?? {}, generation: cluster.metadata.generation, now };
   const suspected = [
     ...findProblems(facts, sources),
-    ...(sharding && spec.replicas > 0 ? findShardProblems(sharding) : []),
+    ...(sharding && spec.replicas > 0 ? findShardProblems(cluster, sharding) : []),
   ];
   const problems = suspected.filter(
     ({ grace }) => grace === undefined || hasLasted(history, grace),

@@ -9,8 +9,9 @@ import { podName } from "../../names.ts";
 import { type Facts, isOutdated, isSafeWithout, isWanted, memberAt } from "../facts/facts.ts";
 import { describeInstance, type Instance, isStuck } from "../facts/instances.ts";
 import { describeLag, type MemberFact } from "../facts/members.ts";
-import { foreignClusterOf, replacingOf, whyDataIsAtRisk } from "../facts/replacement.ts";
+import { whyDataIsAtRisk } from "../facts/replacement.ts";
 import { hasFormerClass, isTemplateCurrent } from "../facts/storage-move.ts";
+import { describeKept, whyClaimIsKept } from "../facts/volumes.ts";
 import { STUCK_AFTER_MS } from "../limits.ts";
 import { deleteClaim, deletePod } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
@@ -45,21 +46,17 @@ export const moveVolumes: Step = (facts) => {
   }
   if (leaderView === null) return wait(`${task}; waiting for a leader`);
   if (!isTemplateCurrent(facts)) return wait(`${task}; waiting for the new StatefulSet`);
-  const [discarded] = unused;
+  const discarded = unused.find((instance) => whyClaimIsKept(facts.volumes, instance) === null);
   return discarded === undefined ? moveNext(facts, task) : discard(facts, discarded, task);
 };
 
 /** Whether a node that hasn't joined has an unused volume claim of an old storage class. */
 function hasUnusedClaim(facts: Facts, instance: Instance): boolean {
-  const { claim, pod, state, ordinal, name } = instance;
+  const { claim, pod, state, ordinal } = instance;
   if (claim === null || claim.isDeleting || !hasFormerClass(facts.cluster, claim)) return false;
   if (!isWanted(facts, ordinal) || memberAt(facts, instance) !== null) return false;
   if (claim.phase === "Pending" || state === "blank") return true;
-  if (state !== "unreachable" || pod === null) return false;
-  // Never delete a claim that holds another cluster's data, as a retained or prepared one may.
-  if (foreignClusterOf(facts, instance) !== null) return false;
-  const isOurs = claim.requestedClass !== undefined || replacingOf(facts).includes(name);
-  return isOurs && isStuck(pod, facts.now);
+  return state === "unreachable" && pod !== null && isStuck(pod, facts.now);
 }
 
 /** Reports unbound volume claims, which the operator keeps until a leader says they're unused. */
@@ -82,7 +79,7 @@ function discard(facts: Facts, instance: Instance, task: string): StepResult {
     type: "act",
     reason: REASON,
     message: `${task}; ${why}: recreating it`,
-    actions: [...deleteClaim(instance, why), ...deletePod(facts, instance, why)],
+    actions: [...deleteClaim(facts, instance, why), ...deletePod(facts, instance, why)],
     events: [event("DiscardingNode", why)],
   };
 }
@@ -162,11 +159,8 @@ function whyNotProvisioned(facts: Facts, name: string): string | null {
   if (instance?.pod == null || instance.state !== "unreachable") return null;
   const { pod, claim } = instance;
   if (!isStuck(pod, now) || now - pod.readySince <= STUCK_AFTER_MS) return null;
-  const foreign = foreignClusterOf(facts, instance);
-  if (foreign !== null) {
-    const owner = `volume claim ${claim?.name} belongs to cluster ${foreign}`;
-    return `${owner} (delete it if you don't need its data), and ${describeInstance(instance)}`;
-  }
+  const kept = describeKept(facts, instance);
+  if (kept !== null) return `${describeInstance(instance)}; ${kept}`;
   const unbound =
     claim?.phase === "Pending" ? `volume claim ${claim.name} has no volume, and ` : "";
   return `${unbound}${describeInstance(instance)}`;

@@ -5,6 +5,7 @@ import type { Facts } from "../facts/facts.ts";
 import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 import { outageOf } from "../facts/outage.ts";
+import { whyClaimIsKept } from "../facts/volumes.ts";
 
 /** Deletes a pod. A terminating pod is deleted again only after its grace period has ended. */
 export function deletePod({ now }: Facts, { pod }: Instance, why: string): readonly Action[] {
@@ -39,7 +40,13 @@ function isEvictionAllowed(facts: Facts): boolean {
   return (statefulSet?.replicas ?? spec.replicas) - ready.length < allowed;
 }
 
-export function deleteClaim({ claim, name }: Instance, why: string): readonly Action[] {
-  if (claim === null || claim.isDeleting) return [];
+/** Deletes the claim of a node that is no member, unless it has to be kept. */
+export function deleteClaim(
+  { volumes }: Facts,
+  instance: Instance,
+  why: string,
+): readonly Action[] {
+  const { claim, name } = instance;
+  if (claim === null || claim.isDeleting || whyClaimIsKept(volumes, instance) !== null) return [];
   return [{ type: "deleteClaim", claim: claim.name, uid: claim.uid, member: name, why }];
 }

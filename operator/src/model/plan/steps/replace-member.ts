@@ -15,7 +15,6 @@ import {
 import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 import {
-  foreignClusterOf,
   hasOversizedClaim,
   type Loss,
   lossOf,
@@ -25,6 +24,7 @@ import {
   replacingOf,
   whyUnreachable,
 } from "../facts/replacement.ts";
+import { describeKept, whyClaimIsKept } from "../facts/volumes.ts";
 import { REPLACEMENTS_WINDOW_MS } from "../limits.ts";
 import { deleteClaim, deletePod } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
@@ -95,6 +95,10 @@ function whyNotYet(facts: Facts, { member, loss, why }: LostMember): StepResult 
   }
   if (!isSafeWithout(facts, member)) return blocked(`without it ${describeQuorum(rest)}`);
   if (!member.isVoter) return null;
+  // As a member, its node can still return and show which history it has.
+  const kept =
+    loss.data === "unreachable" && member.instance && describeKept(facts, member.instance);
+  if (kept) return blocked(kept);
   const needed = othersNeeded(facts);
   if (loss.data !== "gone" && rest.healthy < needed) {
     const [awaited] = replacingOf(facts);
@@ -142,8 +146,8 @@ export const removedNodes: Step = (facts) => {
   for (const instance of facts.instances) {
     if (!isWanted(facts, instance.ordinal) || memberAt(facts, instance) !== null) continue;
     const why = whyDiscarded(facts, instance);
-    if (why === null) continue;
-    const actions = [...deleteClaim(instance, why), ...deletePod(facts, instance, why)];
+    if (why === null || whyClaimIsKept(facts.volumes, instance) !== null) continue;
+    const actions = [...deleteClaim(facts, instance, why), ...deletePod(facts, instance, why)];
     if (actions.length === 0) continue;
     return {
       type: "act",
@@ -161,8 +165,7 @@ function whyDiscarded(facts: Facts, instance: Instance): string | null {
   if (state === "removed") {
     return nodeId === null ? "it was removed" : `node ${nodeId} was removed`;
   }
-  // Don't wipe a node with another cluster's data, unless its claim is already being deleted.
-  if (foreignClusterOf(facts, instance) !== null && claim?.isDeleting !== true) return null;
+
   if (state === "corrupt") return "its data is corrupt";
   // Finish deleting a volume claim whose deletion has begun, so that no new member uses it.
   if (claim?.isDeleting === true) return "its claim is being deleted";

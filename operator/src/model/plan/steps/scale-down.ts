@@ -14,6 +14,7 @@ import {
 import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 import { whyDataIsAtRisk } from "../facts/replacement.ts";
+import { whyClaimIsKept } from "../facts/volumes.ts";
 import { deleteClaim } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
 import { event, type Step, type StepResult } from "./step.ts";
@@ -84,9 +85,11 @@ export const leftoverClaims: Step = (facts) => {
   return deletion(facts, leftover) ?? awaitEnd(leftover);
 };
 
-function deletion({ spec }: Facts, leftover: readonly Instance[]): StepResult | null {
-  if (spec.storage.retention.whenScaled === "Retain") return null;
-  const free = leftover.filter(({ pod, claim }) => pod === null && claim?.isDeleting === false);
+function deletion(facts: Facts, leftover: readonly Instance[]): StepResult | null {
+  if (facts.spec.storage.retention.whenScaled === "Retain") return null;
+  const free = leftover
+    .filter(({ pod, claim }) => pod === null && claim?.isDeleting === false)
+    .filter((instance) => whyClaimIsKept(facts.volumes, instance) === null);
   if (free.length === 0) return null;
   const names = free.map(({ claim }) => claim?.name ?? "").join(", ");
   const why = "a scale-down removed its member and whenScaled is Delete";
@@ -94,7 +97,7 @@ function deletion({ spec }: Facts, leftover: readonly Instance[]): StepResult | 
     type: "act",
     reason: "ScalingDown",
     message: `deleting ${names}: ${why}`,
-    actions: free.flatMap((instance) => deleteClaim(instance, why)),
+    actions: free.flatMap((instance) => deleteClaim(facts, instance, why)),
     events: [event("DeletingClaim", `${names}: ${why}`)],
   };
 }

@@ -59,7 +59,12 @@ export function runSteps(facts: Facts): StepsOutcome {
   const pending: Exclude<StepResult, { readonly type: "act" }>[] = [];
   if (facts.spec.replicas === 0 || facts.spec.paused) return { act: null, pending };
   if (facts.recovery !== null) return { act: null, pending: [recoveryResult(facts.recovery)] };
-  for (const { run } of steps) {
+  if (facts.cluster.status?.copyOf !== undefined) return { act: null, pending };
+  // A leaving shard only has to respond. New members would copy its data to further volumes.
+  const due = facts.spec.shardOf?.leaving
+    ? [stuckPods, rollingUpdate]
+    : steps.map(({ run }) => run);
+  for (const run of due) {
     const result = unlessRejected(facts, run(facts));
     if (result?.type === "act") return { act: result, pending };
     if (result !== null) pending.push(result);

@@ -1,0 +1,145 @@
+/** Runs the whole operator while volumes go back in time and links fail. */
+import type { Planner } from "../../../operator/src/reconcile/index.ts";
+import { setStorageClass } from "../../../operator/testing/world/faults.ts";
+import { LoggedWorld } from "../../../operator/testing/world/logged-world.ts";
+import type { World } from "../../../operator/testing/world/world.ts";
+import { condition, ShardedStage, sharded } from "./shards.test-kit.ts";
+
+interface Options {
+  readonly plan?: Planner;
+  readonly isLegacy?: boolean;
+}
+
+export class RollbackStage extends ShardedStage {
+  declare readonly world: LoggedWorld;
+
+  constructor(seed: number, { isLegacy, ...options }: Options = {}) {
+    super({ seed, ...options }, new LoggedWorld(seed, isLegacy));
+    this.onReconciled = (shard) => this.world.checkReady(shard);
+  }
+
+  override async pass(shard: World): Promise<number> {
+    if (shard.findCluster() === null) return 0;
+    const before = this.world.claims();
+    const writes = await super.pass(shard);
+    this.world.checkDeletions(before);
+    return writes;
+  }
+
+  /** Runs until the store is Ready with its current spec. @returns that moment */
+  async ready(): Promise<number> {
+    await this.until(
+      (writes) => writes === 0 && condition(this.parent, "Ready").startsWith("True"),
+    );
+    return this.world.moments.length - 1;
+  }
+
+  /** Lets time pass while the operator is down. */
+  leaveAlone(ticks: number): void {
+    for (let tick = 0; tick < ticks; tick += 1) this.parent.tick();
+  }
+
+  /** Deletes all objects, and recreates them as Velero does: with new UIDs, without a status. */
+  restoreObjects(): void {
+    const { spec } = this.parent.cluster;
+    this.parent.log.push("the objects are restored");
+    this.parent.delete();
+    for (const { kubernetes, recovery } of this.world.shards) {
+      recovery.cancel();
+      kubernetes.pods = [];
+      kubernetes.claims = kubernetes.claims.map((claim) => ({
+        ...claim,
+        uid: kubernetes.newUid(),
+      }));
+    }
+    this.parent.create(spec);
+  }
+}
+
+type Change = (stage: RollbackStage, shard: World) => void;
+
+/** Any set of volumes goes back, to one moment or to one each. */
+const rollBack: Change = ({ world }, shard) => {
+  const { random } = shard;
+  const now = world.moments.length;
+  const earlier = (): number => now - 1 - random.below(Math.min(now, random.pick([3, 20, now])));
+  const [common, share] = [random.chance(0.6) ? earlier() : null, random.pick([0.4, 0.7, 1])];
+  for (const one of random.chance(0.3) ? world.shards : [shard]) {
+    for (const claim of one.kubernetes.claims)
+      if (random.chance(share)) world.rollBack(one, claim, common ?? earlier());
+  }
+};
+
+/** Any single link fails, and the previous one works again. */
+const cutLink: Change = ({ world }, { random, kubernetes, log }) => {
+  const pod = (): string => random.pick(kubernetes.pods)?.name ?? "";
+  world.cut = random.pick([
+    [pod(), pod()],
+    ["operator", pod()],
+    ["demo", random.pick(world.shards).name],
+  ]);
+  log.push(`link ${world.cut.join(" to ")} fails`);
+};
+
+const loseMachine: Change = (_, { kubernetes, random, log }) => {
+  const pod = random.pick(kubernetes.pods);
+  log.push(`the machine of ${pod?.name} fails`);
+  if (pod?.nodeName) kubernetes.nodes.set(pod.nodeName, kubernetes.now);
+};
+
+const repair: Change = ({ world }, { kubernetes, log }) => {
+  log.push("machines and links are repaired");
+  world.cut = [];
+  for (const name of kubernetes.nodes.keys()) kubernetes.nodes.set(name, null);
+};
+
+const scale: Change = ({ parent }) =>
+  parent.editSpec({ replicas: parent.random.pick([1, 2, 3, 3, 5]) });
+
+const reshard: Change = (stage, shard) => {
+  const { parent } = stage;
+  if (parent.cluster.spec.sharding === undefined) scale(stage, shard);
+  else parent.editSpec(sharded(parent.random.pick([1, 1, 2, 3])));
+};
+
+const recover: Change = ({ world }) => {
+  for (const shard of world.shards) {
+    if (condition(shard, "Available").startsWith("False RecoveryRequired"))
+      shard.recovery.request(`recovery-${shard.now}`);
+  }
+};
+
+const changes: readonly Change[] = [
+  ...[rollBack, rollBack, rollBack, cutLink, cutLink, loseMachine, repair],
+  ...[scale, reshard, reshard, reshard, recover, recover],
+  ({ parent }) => setStorageClass(parent, parent.random.pick(["standard", "fast"])),
+  (stage) => stage.restoreObjects(),
+];
+
+/** Runs one seed. @throws Error whose cause is the violation */
+export async function walk(seed: number, options: Options = {}): Promise<void> {
+  const stage = new RollbackStage(seed, options);
+  const { parent, world } = stage;
+  const { random } = parent;
+  const spec = seed % 3 === 0 ? { ...sharded(2), replicas: random.pick([1, 1, 3]) } : {};
+  try {
+    parent.create({
+      ...spec,
+      repair: { enabled: true, replaceAfterSeconds: 10, replacementsPerDayMax: 100 },
+    });
+    await stage.ready();
+    stage.isErratic = true;
+    for (let step = 0; step < 14; step += 1) {
+      random.pick(changes)(
+        stage,
+        random.pick(world.shards.filter((one) => one.findCluster() !== null)),
+      );
+      stage.leaveAlone(random.pick([0, 0, 0, 6]));
+      for (let rounds = random.pick([0, 0, 1, 3, 8, 14]); rounds > 0; rounds -= 1)
+        await stage.round();
+    }
+  } catch (cause) {
+    if (process.env["WALKS"] === "1") console.log(parent.log.join("\n"), stage.describe());
+    throw new Error(`seed ${seed}: ${cause}`, { cause });
+  }
+}
