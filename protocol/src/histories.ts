@@ -11,7 +11,7 @@ export interface Histories {
 
 /** Reports whether two members of one cluster can't both be right about its history. */
 export function areContradictory(one: ClusterStatus, other: ClusterStatus): boolean {
-  if (one.clusterId !== other.clusterId) return false;
+  if (one === other || one.clusterId !== other.clusterId) return false;
   const [first, second] = [one.node.lineage, other.node.lineage];
   if (first !== undefined && second !== undefined && findFork(first, second) !== null) return true;
   return leadsWithout(one, other) || leadsWithout(other, one);

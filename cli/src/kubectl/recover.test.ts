@@ -113,3 +113,33 @@ test("--skip-archive applies to a new recovery and to a running one", async () =
   const { out } = await fresh.plugin(["recover", "store", "--skip-archive", "--dry-run"]);
   assert.match(out, /skipArchive: true/);
 });
+
+test("members that were rolled back don't count toward a quorum, and --skip chooses their history", () => {
+  const reports = (...stopped: readonly boolean[]): readonly MemberReport[] =>
+    stopped.map((hasStopped, at) => {
+      const [name, id] = [`store-${at}`, Number(hasStopped)];
+      const lineage = {
+        index: 9,
+        term: 2,
+        epochs: [{ term: 2, id, firstIndex: 5, startedAtMs: id }],
+      };
+      const node = { name, lastTerm: 2, lastIndex: 9 + id, lineage };
+      return {
+        name,
+        isVoter: true,
+        state: "intact",
+        hasStopped,
+        node,
+        view: { node },
+      } as unknown as MemberReport;
+    });
+  assert.match(
+    describeRecovery(reports(true, true, false), []).join(),
+    /two histories.*that of store-2 instead, add --skip store-0,store-1/,
+  );
+  assert.throws(() => describeRecovery(reports(true, false, false), []), /--skip store-1,store-2/);
+  assert.match(
+    describeRecovery(reports(true, false, false), ["store-1", "store-2"]).join(),
+    /so far store-0.*was rolled back/,
+  );
+});

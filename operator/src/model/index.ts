@@ -73,6 +73,7 @@ export {
   NODE_CONTAINER,
   OPERATOR_NAME,
   ORIGIN_ANNOTATION,
+  veleroLabels,
   ordinalOf,
   PLAN_ANNOTATION,
   POD_SELECTOR,

@@ -207,6 +207,8 @@ export interface ObservedClaim {
   readonly isEmpty?: boolean;
   /** Whether the claim is unbound and names no volume or data source, so it never held data. */
   readonly isUnprovisioned?: boolean;
+  /** Whether its volume was provisioned for this very claim, and not from a snapshot or backup. */
+  readonly wasCreatedBlank?: boolean;
   /** What Kubernetes reports about an unfinished expansion. Omitted if it reports nothing. */
   readonly resize?: ObservedResize;
   /** The desired labels and annotations that the claim lacks. */

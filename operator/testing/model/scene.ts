@@ -25,6 +25,7 @@ type SpecialNode =
   | "corrupt"
   | "incompatible"
   | "removed"
+  | "rolledBack"
   | "unreachable"
   | "starting"
   | "absent";

@@ -3,6 +3,7 @@
 import type { BadImage, SimPod } from "./kubernetes.ts";
 import { canLoseData } from "./rules.ts";
 import type { World } from "./world.ts";
+import { conditionOf } from "../../src/model/index.ts";
 
 type Fault = (world: World) => void;
 
@@ -224,4 +225,14 @@ export function heal(world: World, replicas: number): void {
     paused: false,
     updatePolicy: { pause: false },
   });
+}
+
+/** Runs the `kubectl delete pvc` commands in the condition Degraded, as a person would. */
+export function deleteKeptClaims(world: World): void {
+  const { message = "" } = conditionOf(world.findCluster()?.status, "Degraded") ?? {};
+  const names = [...message.matchAll(/delete pvc (.*?) --wait/g)].flatMap(([, list]) =>
+    list?.split(" "),
+  );
+  for (const claim of world.shards.flatMap(({ kubernetes }) => kubernetes.claims))
+    claim.isDeleting ||= names.includes(claim.name);
 }

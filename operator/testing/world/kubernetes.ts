@@ -190,7 +190,12 @@ export class SimKubernetes {
 
   #createClaim(ordinal: number, { claimSize, storageClass = {} }: SimStatefulSet): void {
     const isLocal = this.#random.chance(0.5);
-    this.claims.push({ ...this.#newClaim(ordinal, claimSize), isLocal, storageClass });
+    this.claims.push({
+      ...this.#newClaim(ordinal, claimSize),
+      isLocal,
+      storageClass,
+      wasCreatedBlank: true,
+    });
   }
 
   /** Creates the first pod's volume claim ahead of the StatefulSet, to restore a backup into. */
@@ -409,6 +414,7 @@ export class SimKubernetes {
           isSuperseded: claim.isSuperseded === true,
           ...(claim.salvage === undefined ? {} : { salvage: claim.salvage }),
           createdAt: claim.createdAt,
+          wasCreatedBlank: claim.wasCreatedBlank === true,
           ...(cluster === null ? {} : observeAnnotations(cluster, claim)),
         }),
       )

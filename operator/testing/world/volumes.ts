@@ -32,6 +32,7 @@ export interface SimClaim {
   readonly restoreSource?: string;
   readonly generation: number;
   isSuperseded?: boolean;
+  wasCreatedBlank?: boolean;
   salvage?: NonNullable<ObservedClaim["salvage"]>;
   readonly storageClass?: SimStorageClass;
   /** The annotations that the operator has patched into the claim. */

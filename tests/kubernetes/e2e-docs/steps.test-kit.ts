@@ -15,6 +15,7 @@ import { Application } from "./application.test-kit.ts";
 import { archiveToVersionedBucket, deleteArchive } from "./bucket-steps.test-kit.ts";
 import type { Terminal } from "./terminal.test-kit.ts";
 import type { Workspace } from "./workspace.test-kit.ts";
+import { restoreObjects, rollBackMajority } from "./snapshot-steps.test-kit.ts";
 
 export interface StepContext {
   readonly stage: Stage;
@@ -262,6 +263,8 @@ export const steps: Readonly<Record<string, Step>> = {
   settle,
   "await-degraded": awaitDegraded,
   "lose-volumes": loseVolumes,
+  "roll-back-majority": rollBackMajority,
+  "restore-objects": restoreObjects,
   "create-empty-claims": createEmptyClaims,
   "create-storage-class": createStorageClass,
   "run-backup-job": runBackupJob,

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { type Action, type Observed, plan } from "../../../operator/src/model/index.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
 import { run, Stage, type Step } from "./scenario.test-kit.ts";
+import { walk } from "./rollbacks.test-kit.ts";
 
 const install: Step = (world) => world.create();
 
@@ -68,4 +69,28 @@ test("the simulation detects a buggy operator that removes a member while the Se
   };
   const shrink: Step = (world) => world.editSpec({ replicas: 1 });
   await assert.rejects(run([install, shrink], { plan: hasty }), /while the Service sends clients/);
+});
+
+test("the simulation detects a buggy operator that deletes a claim because the leader doesn't list its node", async () => {
+  const credulous: Planner = (observed, defaults) => {
+    const planned = plan(observed, defaults);
+    const views = observed.nodes.flatMap(
+      (node) => (node.type === "responded" && node.status) || [],
+    );
+    const leader = views.find(({ node }) => node.role === "leader");
+    const deletions = observed.claims.flatMap(
+      ({ name: claim, uid, ordinal }): readonly Action[] => {
+        const member = `${observed.cluster.metadata.name}-${ordinal}`;
+        const isUnlisted = leader?.members.every(({ name }) => name !== member) === true;
+        const isDue =
+          ordinal >= observed.cluster.spec.replicas ||
+          views.some(({ node }) => node.name === member);
+        return isUnlisted && isDue ? [{ type: "deleteClaim", claim, uid, member, why: "" }] : [];
+      },
+    );
+    return { ...planned, actions: [...deletions, ...planned.actions] };
+  };
+  await assert.rejects(async () => {
+    for (let seed = 1; seed <= 100; seed += 1) await walk(seed, { plan: credulous });
+  }, /had the last copy of an acknowledged write/);
 });

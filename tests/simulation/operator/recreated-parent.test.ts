@@ -94,6 +94,16 @@ for (const deletion of ["delete", "orphan"] as const) {
   }
 }
 
+test("a parent that is recreated without its unfinished restore asks for it, and then resumes it", async () => {
+  const stage = await restoring();
+  const { bootstrap } = stage.parent.cluster.spec;
+  recreate(stage, "delete", { bootstrap: {} });
+  await stage.wait(3);
+  assert.match(condition(stage.parent, "Degraded"), /^True RestoreFailed: .*only some shards/);
+  stage.parent.editSpec({ bootstrap });
+  await stage.settle();
+});
+
 test("a parent that is recreated with another backup doesn't mix it with the unfinished restore", async () => {
   const stage = await restoring({ toRevision: 5 });
   const { bootstrap } = clusterWith({

@@ -50,6 +50,7 @@ export class RollbackStage extends ShardedStage {
       kubernetes.claims = kubernetes.claims.map((claim) => ({
         ...claim,
         uid: kubernetes.newUid(),
+        wasCreatedBlank: false,
       }));
     }
     this.parent.create(spec);
@@ -125,7 +126,7 @@ export async function walk(seed: number, options: Options = {}): Promise<void> {
   try {
     parent.create({
       ...spec,
-      repair: { enabled: true, replaceAfterSeconds: 10, replacementsPerDayMax: 100 },
+      repair: { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 100 },
     });
     await stage.ready();
     stage.isErratic = true;
@@ -135,8 +136,11 @@ export async function walk(seed: number, options: Options = {}): Promise<void> {
         random.pick(world.shards.filter((one) => one.findCluster() !== null)),
       );
       stage.leaveAlone(random.pick([0, 0, 0, 6]));
-      for (let rounds = random.pick([0, 0, 1, 3, 8, 14]); rounds > 0; rounds -= 1)
+      const pace = random.pick([0, 2, 4]);
+      for (let rounds = random.pick([0, 0, 1, 3, 6, 10]); rounds > 0; rounds -= 1) {
         await stage.round();
+        stage.leaveAlone(pace);
+      }
     }
   } catch (cause) {
     if (process.env["WALKS"] === "1") console.log(parent.log.join("\n"), stage.describe());

@@ -16,6 +16,7 @@ import {
   SUBJECT_ANNOTATION,
   SUPERSEDED_LABEL,
   storeOf,
+  veleroLabels,
 } from "../../model/index.ts";
 import {
   at,
@@ -54,6 +55,7 @@ export function observeClaim(
     uid,
     phase,
     ...(phase === "Pending" && !hasSource ? { isUnprovisioned: true } : {}),
+    ...(wasCreatedBlank(claim) && { wasCreatedBlank: true }),
     requested: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     capacity: textOf(at(status, "capacity", "storage")),
     ...(storageClassName === null ? {} : { storageClassName }),
@@ -71,6 +73,13 @@ export function observeClaim(
     ...observeSavedStatus(cluster, claim),
     createdAt: timeOf(creationTimestamp) ?? 0,
   };
+}
+
+/** Provisioners name a new volume after its claim's UID. Velero may fill it afterwards. */
+function wasCreatedBlank({ metadata, spec }: LiveObject): boolean {
+  const hasSource = SOURCES.some((field) => field !== "volumeName" && at(spec, field) != null);
+  const isRestored = metadata.labels?.[veleroLabels.restored] !== undefined;
+  return at(spec, "volumeName") === `pvc-${metadata.uid}` && !hasSource && !isRestored;
 }
 
 function salvageOf({ metadata: { annotations = {} } }: LiveObject): Pick<ObservedClaim, "salvage"> {

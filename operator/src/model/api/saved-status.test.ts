@@ -8,7 +8,7 @@ import { readSavedStatus, saveStatus } from "./saved-status.ts";
 test("the status annotation saves only fields that can't be rediscovered, and only once there is a cluster ID", () => {
   const saved = { clusterId: "c1", image: "kv:1" };
   const annotations = saveStatus(clusterWith({}, { ...saved, leader: "store-0" }));
-  assert.deepEqual(readSavedStatus(annotations), saved);
+  assert.deepEqual(readSavedStatus(annotations), { ...saved, namespace: "shop" });
   assert.deepEqual(saveStatus(clusterWith({}, { image: "kv:2" })), {});
 });
 

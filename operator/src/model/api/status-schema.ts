@@ -117,8 +117,8 @@ const storageMove = Type.Object(
 const volume = Type.Object({
   claimUid: string("UID of the volume claim."),
   podUid: Type.Optional(string("UID of the pod that it had when it was last checked.")),
-  state: oneOf("Unless it's `Unknown`, the volume has no write that the leader lacks.", {
-    values: ["Blank", "Member", "Removed", "Unknown"],
+  state: oneOf("`Blank`, `Member` and `Removed` volumes have no write that the leader lacks.", {
+    values: ["Blank", "Member", "Removed", "Unchecked", "InDoubt"],
   }),
 });
 

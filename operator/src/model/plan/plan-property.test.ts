@@ -8,7 +8,13 @@ import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
 import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan.ts";
-import { faultsWithMoves, heal, setStorageClass, strike } from "../../../testing/world/faults.ts";
+import {
+  faultsWithMoves,
+  heal,
+  setStorageClass,
+  strike,
+  deleteKeptClaims,
+} from "../../../testing/world/faults.ts";
 import { createWorld } from "../../../testing/world/lifecycle.ts";
 import { type PassOptions, type Planner, SimOperator } from "../../../testing/world/operator.ts";
 import { Violation } from "../../../testing/world/rules.ts";
@@ -63,6 +69,7 @@ function settle({ world, operator }: Life, plan: Planner): void {
       next.status.conditions?.some(({ message }) => message.includes(text)) === true;
     // Act as a user: scale up if the status advises it, as for a lone node whose claim was deleted.
     if (says("Set spec.replicas to 3")) world.editSpec({ replicas: 3 });
+    deleteKeptClaims(world);
     world.tick(says("in the last 24 h") ? 4 * 3_600_000 : 10_000);
   }
   assert.fail(`not settled: ${describe(world)}`);

@@ -90,6 +90,10 @@ function recordOf({ volumes }: HistoryStatus, { claim }: Instance): VolumeRecord
   return volumes.find(({ claimUid }) => claimUid === claim?.uid);
 }
 
+function isProof(record?: VolumeRecord): boolean {
+  return record !== undefined && record.state !== "Unchecked" && record.state !== "InDoubt";
+}
+
 function follows(leader: ClusterStatus, { name, pod }: Instance): boolean {
   const { healthy, matchIndex = 0 } = leader.members.find((one) => one.name === name) ?? {};
   return (
@@ -111,7 +115,7 @@ function hasKeptRunning(
     .filter((one) => follows(leader, one))
     .filter((one) => {
       const record = recordOf(history, one);
-      return record !== undefined && record.state !== "Unknown" && record.podUid === one.pod?.uid;
+      return isProof(record) && record?.podUid === one.pod?.uid;
     })
     .map(({ name }) => name);
   if (leader.node.term === history.term && witnesses.includes(leader.node.name)) return true;
@@ -137,36 +141,37 @@ export function isForeignClaim(cluster: KVCluster, { savedStatus }: ObservedClai
 function nextRecord(evidence: Evidence, instance: Instance): VolumeRecord | undefined {
   const { claim, pod, name } = instance;
   if (claim === null) return undefined;
-  const { leader, before } = evidence;
-  const record = recordOf(before, instance);
-  const checked = { claimUid: claim.uid, ...(pod && { podUid: pod.uid }) };
-  const unknown = { claimUid: claim.uid, state: "Unknown" } as const;
+  const { leader, before, isUnbroken } = evidence;
+  const claimUid = claim.uid;
+  const checked = { claimUid, ...(pod && { podUid: pod.uid }) };
   if (isBlank(instance)) return { ...checked, state: "Blank" };
-  if (instance.state === "rolledBack" || instance.state === "foreign") return unknown;
-  // Such a pod may have started on other contents, and may have served them.
-  const hasRunUnseen =
-    instance.state === "unreachable" && pod?.isStarted === true && pod.uid !== record?.podUid;
-  if (leader === null) return record && hasRunUnseen ? unknown : record;
-  const state = leader.members.some((one) => one.name === name) ? "Member" : "Removed";
-  if (isReplica(leader, instance, record)) return { ...checked, state };
-  if (record === undefined) return state === "Member" ? unknown : undefined;
-  if (hasRunUnseen || !isStillValid(evidence, leader, record)) return unknown;
-  return record.state === "Blank" && state === "Removed" ? record : { ...record, state };
+  if (instance.state === "rolledBack" || instance.state === "foreign")
+    return { claimUid, state: "InDoubt" };
+  const isNew = claim.wasCreatedBlank === true && isUnbroken && pod?.isStarted !== true;
+  const record = recordOf(before, instance) ?? { ...checked, state: isNew ? "Blank" : "Unchecked" };
+  const isMember = leader?.members.some((one) => one.name === name) === true;
+  const state = isMember ? "Member" : "Removed";
+  if (leader !== null && isReplica(leader, instance, record)) return { ...checked, state };
+  if (!isProof(record)) return isMember ? { claimUid, state: "InDoubt" } : record;
+  if (leader !== null && !isStillValid(evidence, leader, record))
+    return { claimUid, state: "InDoubt" };
+  // A new pod may have started on other contents, and may have served them.
+  if (instance.state === "unreachable" && pod?.isStarted && pod.uid !== record.podUid)
+    return { claimUid, state: "Unchecked" };
+  return leader === null || (record.state === "Blank" && !isMember) ? record : { ...record, state };
 }
 
 /** Whether the responses of this pass show that the leader has all that can be read on a volume. */
-function isReplica(leader: ClusterStatus, instance: Instance, record?: VolumeRecord): boolean {
+function isReplica(leader: ClusterStatus, instance: Instance, record: VolumeRecord): boolean {
   const { node, name } = instance;
   if (follows(leader, instance)) return true;
   if (node?.type !== "responded") return false;
   if (node.phase === "corrupt")
-    return (
-      leader.members.some((one) => one.name === name) || (record?.state ?? "Unknown") !== "Unknown"
-    );
+    return leader.members.some((one) => one.name === name) || isProof(record);
   if (node.phase === "removed") {
-    // Its own log has its removal. That suffices for a claim that is older than the records.
+    // Its own log has its removal. It reports no lineage, so that counts only without a doubt.
     return (
-      record === undefined &&
+      record.state === "Unchecked" &&
       node.stored?.clusterId === leader.clusterId &&
       node.stored.revision <= leader.node.revision
     );
@@ -187,7 +192,7 @@ function isStillValid(
   { state }: VolumeRecord,
 ): boolean {
   const hasEntry = before.epoch !== undefined && epochAt(leader, before.index) === before.epoch;
-  return state !== "Unknown" && (isUnbroken || (state === "Removed" && hasEntry));
+  return isUnbroken || (state === "Removed" && hasEntry);
 }
 
 function holdingOf(
@@ -199,10 +204,10 @@ function holdingOf(
   if (isBlank(instance) || (claim?.phase === "Lost" && state === "unreachable")) return "blank";
   if (state === "rolledBack" || state === "foreign") return state;
   if (claim !== null && isForeignClaim(cluster, claim)) return "foreign";
-  if (record === undefined || record.state === "Unknown") return "unknown";
+  if (!isProof(record)) return "unknown";
   if (leader !== null) return "replica";
   const isUnused = cluster.status?.clusterId === undefined && pod?.isStarted !== true;
-  return record.state === "Blank" && isUnused ? "blank" : "unknown";
+  return record?.state === "Blank" && isUnused ? "blank" : "unknown";
 }
 
 /** Whether a claim was created for this KVCluster's restore, and no node can have run on it. */

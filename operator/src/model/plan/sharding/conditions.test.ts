@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findShardProblems, findShardProgress, findStoreAvailable } from "./conditions.ts";
 import type { ShardingFacts } from "./facts.ts";
+import { makeCluster } from "../../../../testing/model/plan.ts";
 
 test("until the shard map is known, no condition advises deleting volume claims, which might hold a shard's data", () => {
   const objects = { cluster: null, children: [], pods: [], claims: [] };
@@ -17,7 +18,10 @@ test("until the shard map is known, no condition advises deleting volume claims,
     transient: [],
     orphans: [],
   };
-  const reports = JSON.stringify([findShardProgress(sharding, 3), findShardProblems(sharding)]);
+  const reports = JSON.stringify([
+    findShardProgress(sharding, 3),
+    findShardProblems(makeCluster(), sharding),
+  ]);
   assert.match(reports, /confirm the shard map/);
   assert.doesNotMatch(reports, /delete/);
 });

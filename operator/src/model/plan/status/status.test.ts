@@ -109,6 +109,7 @@ const progressing: Readonly<Record<string, Scene>> = {
   Replacing: { nodes: { 2: "blank" } },
   Repairing: { statefulSet: { image: "kv:0" }, spec: { image: "kv:1" } },
   WaitingForNodes: { nodes: { 2: "starting" } },
+  MemberRolledBack: { nodes: { 2: "rolledBack" } },
   RecoveryRequired: blankMajority,
 };
 
@@ -118,6 +119,15 @@ const degraded: Readonly<Record<string, Scene>> = {
   ForeignData: foreign,
   QuorumLost: lost,
   RestoreFailed: { ...beforeRestore, claims: 3 },
+  MemberRolledBack: { nodes: { 2: "rolledBack" } },
+  DataKept: {
+    claims: 4,
+    status: {
+      ...remembered,
+      history: { index: 0, term: 0, volumes: [] },
+      symptoms: [{ name: "DataKept/demo-3", since: "2026-01-01T00:00:00Z" }],
+    },
+  },
   ClaimDeleted: { claimChanges: { 2: { isDeleting: true } } },
   MemberCorrupt: { nodes: { 2: "corrupt" } },
   MemberIncompatible: { nodes: { 2: "incompatible" } },

@@ -30,6 +30,6 @@ test("a storage class change recreates an unused volume claim, unless it holds a
   ]);
   assert.match(
     String(runStep(moveVolumes, extraClaimOf("earlier"))),
-    /^blocked MoveBlocked: .*volume claim data-demo-3 belongs to cluster earlier/,
+    /^blocked MoveBlocked: .*volume claim data-demo-3 is kept, because it has the data of another cluster/,
   );
 });
