@@ -72,8 +72,10 @@ export function findRollback(
     running.length > 0 &&
     findHistories(running) === null &&
     findLostQuorum(running, names) === null;
+  const shard = views[0]?.shard === undefined ? "" : ` of shard ${views[0].shard}`;
+  const who = `${stopped.join(", ") || "a node"}${shard}`;
   const what =
-    `${stopped.join(", ") || "a node"} has lost committed writes, as after a restore of older ` +
+    `${who} has lost committed writes, as after a restore of older ` +
     "directories, and may have the only copy of writes since then.\n";
   if (hasQuorum) {
     const others = [...names].join(", ");

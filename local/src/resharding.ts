@@ -42,10 +42,18 @@ export class Resharding {
    * store's revision, so this waits until each shard has done one or the other, or time runs out.
    */
   async findRolledBack(): Promise<readonly number[]> {
+    const { client, signal } = this.#parts;
     let target: number | undefined;
     let found: readonly number[] = [];
     const check = async (): Promise<true | null> => {
-      const { shards, confirmed } = await this.status();
+      const status = await this.#retry(() =>
+        client.admin.shards({ signal }).catch(unlessRolledBack),
+      );
+      if (status === "rolledBack") {
+        found = [0];
+        return true;
+      }
+      const { shards, confirmed } = status;
       found = shards.flatMap(({ number, rolledBack }) => (rolledBack ? number : []));
       // A rolled-back shard 0 confirms nothing, and no other shard can be compared with it.
       if (!confirmed || found.includes(0)) return found.includes(0) || null;
@@ -53,7 +61,6 @@ export class Resharding {
       target = wanted;
       return shards.every(({ rolledBack, revision }) => rolledBack || revision >= wanted) || null;
     };
-    const { signal } = this.#parts;
     const { type } = await poll(check, { everyMs: POLL_MS, withinMs: ROLLED_BACK_MS, signal });
     if (type === "aborted") throw new LaunchError("interrupted");
     return found;
@@ -116,6 +123,11 @@ export class Resharding {
     const limits = { ...this.#parts.limits, pollMs: POLL_MS };
     return keepTrying<T>(() => call().catch(tolerate), { ...this.#parts, limits });
   }
+}
+
+function unlessRolledBack(error: unknown): "rolledBack" {
+  if (error instanceof KVClientError && error.code === "ROLLED_BACK") return "rolledBack";
+  throw error;
 }
 
 export function describeRolledBack(shards: readonly number[]): string {

@@ -112,6 +112,7 @@ const transientReasons: ReadonlySet<string> = new Set([
 const repeatedCodes: ReadonlySet<string> = new Set(["ALREADY_BOOTSTRAPPED", "MEMBER_NOT_FOUND"]);
 
 function isTransient(error: KVClientError): boolean {
+  if (error.code === "ROLLED_BACK") return false;
   if (error.code === "CHANGE_REJECTED") return transientReasons.has(error.problem?.reason ?? "");
   // Retry an unknown outcome too: the next status check shows whether the change was made.
   return error.retryable || error.code === "OUTCOME_UNKNOWN" || repeatedCodes.has(error.code);

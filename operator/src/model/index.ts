@@ -155,3 +155,4 @@ export {
   storeOf,
 } from "./store.ts";
 export { formatTime, parseTime } from "./time.ts";
+export { hasNewEvidence } from "./plan/facts/volumes.ts";

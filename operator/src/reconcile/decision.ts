@@ -6,6 +6,7 @@ import {
   type NodeView,
   type Observed,
   type Plan,
+  hasNewEvidence,
 } from "../model/index.ts";
 import { isStoreAction } from "./action-kinds.ts";
 import { ClusterLost, describeAction } from "./failure.ts";
@@ -39,9 +40,11 @@ export class Decision {
     return this.#events;
   }
 
-  /** Whether the planned status reports trouble that the stored status doesn't. */
-  get isAlarming(): boolean {
-    return this.#plan !== null && hasNewAlarm(this.#cluster.status, this.#plan.status);
+  /** Whether the planned status has a new alarm, or new evidence for deleting data. */
+  get needsFreshRead(): boolean {
+    if (this.#plan === null) return false;
+    const [live, planned] = [this.#cluster.status, this.#plan.status];
+    return hasNewAlarm(live, planned) || hasNewEvidence(live, planned);
   }
 
   make(view: KubeView, nodes: readonly NodeView[], mode: ReadMode = "cached"): Plan {
@@ -79,7 +82,7 @@ export class Decision {
     const cluster = await this.refresh();
     if (this.#observed === null) return;
     this.#events = this.#planOn({ ...this.#observed, cluster }).statusEvents;
-    if (this.isAlarming && !this.#isFresh) this.drop();
+    if (this.needsFreshRead && !this.#isFresh) this.drop();
   }
 
   #planOn(observed: Observed): Plan {

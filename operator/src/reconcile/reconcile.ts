@@ -110,14 +110,14 @@ export class Pass {
     const access = await this.#askNodes(seen);
     if (access === null) return decision.drop();
     const { actions } = decision.make(seen, access.nodes);
-    const isRoutine = runner.remaining(actions).every(isRepair) && !decision.isAlarming;
+    const isRoutine = runner.remaining(actions).every(isRepair) && !decision.needsFreshRead;
     if (isRoutine) await runner.execute(actions, access);
     else await this.#workOnFreshRead(access);
   }
 
   async #workOnFreshRead(cached: StoreAccess): Promise<void> {
     // If a read fails, an alarm from the caches must not be written.
-    if (this.#decision.isAlarming) this.#decision.drop();
+    if (this.#decision.needsFreshRead) this.#decision.drop();
     let access: StoreAccess | null = cached;
     let now = await this.#readFresh();
     // A pod that the cache didn't show wasn't queried, and would count as unreachable.

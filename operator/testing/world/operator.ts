@@ -10,6 +10,7 @@ import type { KubeView } from "../../src/reconcile/index.ts";
 import { defaults } from "../model/plan.ts";
 import { Violation } from "./rules.ts";
 import type { World } from "./world.ts";
+import { hasNewEvidence } from "../../src/model/plan/facts/volumes.ts";
 
 export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
 
@@ -66,7 +67,9 @@ export class SimOperator {
     const nodes = world.nodes.queryNodes(cached.pods, unreachable);
     let view = cached;
     let last = this.#decide(view, nodes);
-    if (ok && last.actions.some((action) => !isRepair(action)) && !neverFresh) {
+    const isRoutine =
+      last.actions.every(isRepair) && !hasNewEvidence(view.cluster.status, last.status);
+    if (ok && !isRoutine && !neverFresh) {
       view = world.observe();
       const fresh = nodes.filter((node) => isSamePod(node, cached, view));
       last = this.#decide(view, fresh);
@@ -139,7 +142,7 @@ export class SimOperator {
     if (world.writeStatus(view.cluster, plan.status)) return;
     const { cluster } = world;
     const again = this.#plan({ ...view, cluster, nodes, now: this.#now() }, defaults);
-    world.writeStatus(cluster, again.status);
+    if (!hasNewEvidence(cluster.status, again.status)) world.writeStatus(cluster, again.status);
   }
 }
 

@@ -1,12 +1,13 @@
 // `SHARDS=n make run`: one data directory grows and shrinks, with interruptions.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, renameSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
 import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { chooseShardedPorts, type LocalRun, run } from "./launched.test-kit.ts";
+import { describeNode, readLaunchSettings } from "../../../local/src/launch-settings.ts";
 
 const data = makeDirectory();
 const ports = await chooseShardedPorts();
@@ -71,6 +72,14 @@ test("a shard that was removed from the shard map, but still has its data, can j
   const endpoints = `http://127.0.0.1:${Number(ports["HTTP_PORT_BASE"]) + 1}`;
   await using node = new KVStoreClient({ endpoints, auth: { tokenFile: join(data, "token") } });
   await eventually("shard 2 has left", async () => (await node.admin.shards()).shards.length === 2);
+  // The operator deletes a shard on these two reports.
+  const { clientAddress } = describeNode(readLaunchSettings(ports, data), 1, 2);
+  await using left = new KVStoreClient({
+    endpoints: clientAddress,
+    auth: { tokenFile: join(data, "token") },
+  });
+  await eventually("shard 2 is detached", async () => (await left.readiness()).detached === true);
+  assert.equal((await left.status()).keys, 0);
   await verifyAndStop(start("3"), 3);
 });
 
@@ -82,4 +91,16 @@ test("a local store shrinks from two shards to one, and then runs with sharding 
   await verifyAndStop(start(), 1);
   await verifyAndStop(start(), 1);
   assert.doesNotMatch(readFileSync(join(data, "node-1/config.yaml"), "utf8"), /^sharding/m);
+});
+
+test("a shard with keys is kept if shard 0 goes back to before it joined", async () => {
+  const [first, snapshot] = [join(data, "node-1"), makeDirectory()];
+  cpSync(first, snapshot, { recursive: true });
+  await verifyAndStop(start("2"), 2);
+  rmSync(first, { recursive: true });
+  cpSync(snapshot, first, { recursive: true });
+  const launched = start("1");
+  assert.equal(await launched.ended(), 1);
+  assert.match(launched.output, /shard-1 is kept, because its shard may have keys.*rm -r /s);
+  assert.ok(existsSync(join(data, "shard-1/node-1/data")));
 });

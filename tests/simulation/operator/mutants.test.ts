@@ -71,24 +71,16 @@ test("the simulation detects a buggy operator that removes a member while the Se
   await assert.rejects(run([install, shrink], { plan: hasty }), /while the Service sends clients/);
 });
 
-test("the simulation detects a buggy operator that deletes a claim because the leader doesn't list its node", async () => {
+test("the simulation detects a buggy operator that takes every volume for a copy of the leader's", async () => {
   const credulous: Planner = (observed, defaults) => {
-    const planned = plan(observed, defaults);
-    const views = observed.nodes.flatMap(
-      (node) => (node.type === "responded" && node.status) || [],
-    );
-    const leader = views.find(({ node }) => node.role === "leader");
-    const deletions = observed.claims.flatMap(
-      ({ name: claim, uid, ordinal }): readonly Action[] => {
-        const member = `${observed.cluster.metadata.name}-${ordinal}`;
-        const isUnlisted = leader?.members.every(({ name }) => name !== member) === true;
-        const isDue =
-          ordinal >= observed.cluster.spec.replicas ||
-          views.some(({ node }) => node.name === member);
-        return isUnlisted && isDue ? [{ type: "deleteClaim", claim, uid, member, why: "" }] : [];
-      },
-    );
-    return { ...planned, actions: [...deletions, ...planned.actions] };
+    const { cluster, claims, pods } = observed;
+    const volumes = claims.map(({ uid: claimUid, ordinal }) => {
+      const podUid = pods.find((pod) => pod.ordinal === ordinal)?.uid ?? "";
+      return { claimUid, podUid, state: "Member" } as const;
+    });
+    const status = { ...cluster.status, history: { index: 0, term: 0, volumes } };
+    const planned = plan({ ...observed, cluster: { ...cluster, status } }, defaults);
+    return { ...planned, status: { ...planned.status, history: status.history } };
   };
   await assert.rejects(async () => {
     for (let seed = 1; seed <= 100; seed += 1) await walk(seed, { plan: credulous });

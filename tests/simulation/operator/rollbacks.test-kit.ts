@@ -4,6 +4,7 @@ import { setStorageClass } from "../../../operator/testing/world/faults.ts";
 import { LoggedWorld } from "../../../operator/testing/world/logged-world.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 import { condition, ShardedStage, sharded } from "./shards.test-kit.ts";
+import { plan } from "../../../operator/src/model/index.ts";
 
 interface Options {
   readonly plan?: Planner;
@@ -110,19 +111,72 @@ const recover: Change = ({ world }) => {
   }
 };
 
-const changes: readonly Change[] = [
-  ...[rollBack, rollBack, rollBack, cutLink, cutLink, loseMachine, repair],
-  ...[scale, reshard, reshard, reshard, recover, recover],
+/** The others go back in time just when a member with the latest writes becomes unreachable. */
+const rollBackOthers: Change = ({ world }, shard) => {
+  const { kubernetes, random } = shard;
+  const pod = random.pick(kubernetes.pods);
+  if (pod?.nodeName == null) return;
+  shard.log.push(`${pod.name} becomes unreachable`);
+  if (random.chance(0.6)) kubernetes.nodes.set(pod.nodeName, kubernetes.now);
+  else world.cut = ["operator", pod.name];
+  const moment = world.moments.length - 1 - random.below(random.pick([4, world.moments.length]));
+  for (const claim of kubernetes.claims)
+    if (claim.ordinal !== pod.ordinal) world.rollBack(shard, claim, moment);
+};
+
+const operations: readonly Change[] = [
+  ...[scale, reshard, reshard, reshard, repair],
   ({ parent }) => setStorageClass(parent, parent.random.pick(["standard", "fast"])),
   (stage) => stage.restoreObjects(),
 ];
+const faults = [
+  rollBack,
+  rollBack,
+  rollBack,
+  rollBackOthers,
+  rollBackOthers,
+  cutLink,
+  cutLink,
+  loseMachine,
+];
+
+/** Skips the plan before the nodes are queried. The next one has the same repairs. */
+function withoutEarlyPlan(planner: Planner): Planner {
+  const idle = { actions: [], events: [], statusEvents: [], requeueAfterMs: 0 };
+  return (observed, defaults) =>
+    observed.nodes.length === 0 && observed.pods.some(({ ip }) => ip !== null)
+      ? { ...idle, status: observed.cluster.status ?? {} }
+      : planner(observed, defaults);
+}
+
+/** Makes one change, and runs the operator for some rounds. It may be down at first. */
+async function step(
+  stage: RollbackStage,
+  changes: readonly Change[],
+  rounds: number,
+): Promise<void> {
+  const { random, shards } = stage.parent;
+  random.pick(changes)(stage, random.pick(shards.filter((one) => one.findCluster() !== null)));
+  stage.leaveAlone(random.pick([0, 0, 6]));
+  const pace = random.pick([0, 3, 5]);
+  for (let round = 0; round < rounds; round += 1) {
+    await stage.round();
+    stage.leaveAlone(pace);
+  }
+}
 
 /** Runs one seed. @throws Error whose cause is the violation */
 export async function walk(seed: number, options: Options = {}): Promise<void> {
-  const stage = new RollbackStage(seed, options);
-  const { parent, world } = stage;
+  const stage = new RollbackStage(seed, {
+    ...options,
+    plan: withoutEarlyPlan(options.plan ?? plan),
+  });
+  const { parent } = stage;
   const { random } = parent;
-  const spec = seed % 3 === 0 ? { ...sharded(2), replicas: random.pick([1, 1, 3]) } : {};
+  const spec =
+    seed % 3 === 0
+      ? { ...sharded(2), replicas: random.pick([1, 1, 3]) }
+      : { replicas: random.pick([1, 3, 3]) };
   try {
     parent.create({
       ...spec,
@@ -130,17 +184,11 @@ export async function walk(seed: number, options: Options = {}): Promise<void> {
     });
     await stage.ready();
     stage.isErratic = true;
-    for (let step = 0; step < 14; step += 1) {
-      random.pick(changes)(
-        stage,
-        random.pick(world.shards.filter((one) => one.findCluster() !== null)),
-      );
-      stage.leaveAlone(random.pick([0, 0, 0, 6]));
-      const pace = random.pick([0, 2, 4]);
-      for (let rounds = random.pick([0, 0, 1, 3, 6, 10]); rounds > 0; rounds -= 1) {
-        await stage.round();
-        stage.leaveAlone(pace);
-      }
+    for (let turn = 0; turn < 3; turn += 1) {
+      if (random.chance(0.5)) recover(stage, parent);
+      await step(stage, operations, random.below(10));
+      if (random.chance(0.3)) await step(stage, faults, 0);
+      await step(stage, faults, random.pick([2, 8, 10]));
     }
   } catch (cause) {
     if (process.env["WALKS"] === "1") console.log(parent.log.join("\n"), stage.describe());

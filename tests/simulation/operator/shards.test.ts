@@ -353,7 +353,14 @@ function believing(part: keyof Observed, from: RegExp, to: string): Planner {
 }
 
 test("the simulation detects a buggy operator that deletes a shard before its keys have moved away", async () => {
-  const hasty = believing("nodes", /"phase":"draining",(?=[^{}]*"number")/g, "");
+  const forgetful = believing("nodes", /"phase":"draining",(?=[^{}]*"number")/g, "");
+  // The shard must also be taken for empty, or its own report would keep it.
+  const empty = { isDetached: true, stored: { clusterId: null, keys: 0, revision: 1 } };
+  const hasty: typeof forgetful = (observed, defaults) =>
+    forgetful(
+      { ...observed, nodes: observed.nodes.map((node) => ({ ...node, ...empty })) },
+      defaults,
+    );
   const stage = await installed(small, { plan: hasty });
   stage.world.map.isFull = true;
   stage.parent.editSpec(sharded(1));

@@ -6,7 +6,7 @@
  */
 import { type ClusterStatus, containsLineage, type Holding, whyKept } from "@kvcluster/protocol";
 import { isFromOtherCluster } from "../../api/saved-status.ts";
-import type { HistoryStatus, KVCluster } from "../../api/types.ts";
+import { type HistoryStatus, type KVCluster, type KVClusterStatus } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
 import type { Instance } from "./instances.ts";
@@ -67,6 +67,16 @@ export function volumesOf(
     holdings: new Map(held.map(({ claim, holds }) => [claim.uid, holds])),
     emptyClaims: cluster.spec.shardOf?.leaving ? empty.map(({ claim }) => claim.uid) : undefined,
   };
+}
+
+/** Whether a planned status changes the evidence, which must never come from a stale cache. */
+export function hasNewEvidence(
+  live: KVClusterStatus | undefined,
+  planned: KVClusterStatus,
+): boolean {
+  const evidenceIn = ({ history, emptyClaims, sharding }: KVClusterStatus = {}): string =>
+    canonicalJson({ history, emptyClaims, transient: sharding?.transient });
+  return evidenceIn(live) !== evidenceIn(planned);
 }
 
 function hasCommitted(leader: ClusterStatus | null, { index }: HistoryStatus): boolean {

@@ -14,6 +14,7 @@ import {
   keyRotationErrors,
   planKeyRotation,
   RING_KEYS_MAX,
+  findKeptKeys,
 } from "./key-rotation.ts";
 
 const HOUR = 3_600_000;
@@ -186,4 +187,14 @@ test("an old encryption key that backups may still need isn't deleted, and doesn
   ]) {
     assert.deepEqual(actionsFor({ ...due, ...given }), ["rotateKey"]);
   }
+});
+
+test("an old key is kept and reported while a claim without a member may need it", () => {
+  const olderKeys = [{ id: "k1", unneededSince: at(0) }];
+  const status = { activeKey: "k2", activeSince: at(0), olderKeys };
+  const given = { ring: { active: "k2", keys: ["k1", "k2"] }, status, hours: 4 };
+  assert.deepEqual(actionsFor(given), ["delete k1"]);
+  const observed = { ...observedWith(given), claims: observe({ claims: 4 }).claims };
+  assert.deepEqual(planKeyRotation(observed), []);
+  assert.match(findKeptKeys(observed)[0]?.message ?? "", /k1 is kept.*delete pvc data-demo-3 /);
 });
