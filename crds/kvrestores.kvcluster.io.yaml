@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: kvrestores.kvcluster.io
   annotations:
-    kvcluster.io/crd-schema-version: "1"
+    kvcluster.io/crd-schema-version: "2"
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
@@ -217,6 +217,10 @@ spec:
                       - name
                       - claimUid
                       - state
+                histories:
+                  type: string
+                  description: Set if the members held two histories when they stopped.
+                  maxLength: 8192
                 source:
                   type: string
                   description: The most advanced member.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 44ed7a8e0411fdac41950cc773e0ad97
+# chart dd8eafd780c802fb6a39d68ea7cecbc0
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

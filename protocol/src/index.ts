@@ -92,9 +92,11 @@ export {
   type ClusterStatus,
   changeResponseSchema,
   clusterStatusSchema,
+  type Epoch,
   type JoinBody,
   joinBodySchema,
   type LeaderResponse,
+  type Lineage,
   leaderResponseSchema,
   type MemberAddressesBody,
   type MemberInfo,
@@ -157,7 +159,7 @@ export {
   leaseSummarySchema,
 } from "./leases.ts";
 export { defaultLimits, MEMBER_NAME_PATTERN } from "./limits.ts";
-export { containsLineage, type Epoch, type Fork, findFork, type Lineage } from "./lineage.ts";
+export { containsLineage, type Fork, findFork } from "./lineage.ts";
 export {
   type ClusterHistory,
   clusterHistorySchema,

@@ -73,7 +73,6 @@ export {
   NODE_CONTAINER,
   OPERATOR_NAME,
   ORIGIN_ANNOTATION,
-  veleroLabels,
   ordinalOf,
   PLAN_ANNOTATION,
   POD_SELECTOR,
@@ -94,6 +93,7 @@ export {
   shardName,
   TLS_VOLUME,
   userSecretName,
+  veleroLabels,
 } from "./names.ts";
 export type {
   Capabilities,
@@ -135,6 +135,7 @@ export type {
 } from "./plan/action.ts";
 export { planChildren } from "./plan/children/children.ts";
 export { namedConfigMaps } from "./plan/children/named-config-maps.ts";
+export { hasNewEvidence } from "./plan/facts/volumes.ts";
 export { plan } from "./plan/plan.ts";
 export { currentGeneration } from "./plan/recovery/volume-generation.ts";
 export { renewalWants } from "./plan/secrets/certificates.ts";
@@ -155,4 +156,3 @@ export {
   storeOf,
 } from "./store.ts";
 export { formatTime, parseTime } from "./time.ts";
-export { hasNewEvidence } from "./plan/facts/volumes.ts";

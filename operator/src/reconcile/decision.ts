@@ -2,11 +2,11 @@
 import {
   type EventIntent,
   hasNewAlarm,
+  hasNewEvidence,
   type KVCluster,
   type NodeView,
   type Observed,
   type Plan,
-  hasNewEvidence,
 } from "../model/index.ts";
 import { isStoreAction } from "./action-kinds.ts";
 import { ClusterLost, describeAction } from "./failure.ts";

@@ -1,9 +1,9 @@
 /** The faults that users, machines and disks inject into a simulated world. */
 
+import { conditionOf } from "../../src/model/index.ts";
 import type { BadImage, SimPod } from "./kubernetes.ts";
 import { canLoseData } from "./rules.ts";
 import type { World } from "./world.ts";
-import { conditionOf } from "../../src/model/index.ts";
 
 type Fault = (world: World) => void;
 

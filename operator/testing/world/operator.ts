@@ -6,11 +6,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NodeView, Observed, OperatorDefaults } from "../../src/model/observed.ts";
 import type { Action, EventIntent, Plan } from "../../src/model/plan/action.ts";
+import { hasNewEvidence } from "../../src/model/plan/facts/volumes.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { defaults } from "../model/plan.ts";
 import { Violation } from "./rules.ts";
 import type { World } from "./world.ts";
-import { hasNewEvidence } from "../../src/model/plan/facts/volumes.ts";
 
 export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
 

@@ -1,13 +1,13 @@
 // `SHARDS=n make run`: one data directory grows and shrinks, with interruptions.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, renameSync, cpSync, existsSync, rmSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import { describeNode, readLaunchSettings } from "../../../local/src/launch-settings.ts";
 import { makeDirectory } from "../../temporary-directory.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { chooseShardedPorts, type LocalRun, run } from "./launched.test-kit.ts";
-import { describeNode, readLaunchSettings } from "../../../local/src/launch-settings.ts";
 
 const data = makeDirectory();
 const ports = await chooseShardedPorts();

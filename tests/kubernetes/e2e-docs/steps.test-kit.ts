@@ -13,9 +13,9 @@ import { API, describeStatus } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import { Application } from "./application.test-kit.ts";
 import { archiveToVersionedBucket, deleteArchive } from "./bucket-steps.test-kit.ts";
+import { restoreObjects, rollBackMajority } from "./snapshot-steps.test-kit.ts";
 import type { Terminal } from "./terminal.test-kit.ts";
 import type { Workspace } from "./workspace.test-kit.ts";
-import { restoreObjects, rollBackMajority } from "./snapshot-steps.test-kit.ts";
 
 export interface StepContext {
   readonly stage: Stage;

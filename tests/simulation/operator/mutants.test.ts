@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Action, type Observed, plan } from "../../../operator/src/model/index.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
-import { run, Stage, type Step } from "./scenario.test-kit.ts";
 import { walk } from "./rollbacks.test-kit.ts";
+import { run, Stage, type Step } from "./scenario.test-kit.ts";
 
 const install: Step = (world) => world.create();
 

@@ -1,10 +1,11 @@
 /** Runs the whole operator while volumes go back in time and links fail. */
+
+import { plan } from "../../../operator/src/model/index.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
 import { setStorageClass } from "../../../operator/testing/world/faults.ts";
 import { LoggedWorld } from "../../../operator/testing/world/logged-world.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 import { condition, ShardedStage, sharded } from "./shards.test-kit.ts";
-import { plan } from "../../../operator/src/model/index.ts";
 
 interface Options {
   readonly plan?: Planner;

@@ -9,11 +9,11 @@ import { isDeepStrictEqual } from "node:util";
 import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
 import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan.ts";
 import {
+  deleteKeptClaims,
   faultsWithMoves,
   heal,
   setStorageClass,
   strike,
-  deleteKeptClaims,
 } from "../../../testing/world/faults.ts";
 import { createWorld } from "../../../testing/world/lifecycle.ts";
 import { type PassOptions, type Planner, SimOperator } from "../../../testing/world/operator.ts";

@@ -6,7 +6,7 @@
  */
 import { type ClusterStatus, containsLineage, type Holding, whyKept } from "@kvcluster/protocol";
 import { isFromOtherCluster } from "../../api/saved-status.ts";
-import { type HistoryStatus, type KVCluster, type KVClusterStatus } from "../../api/types.ts";
+import type { HistoryStatus, KVCluster, KVClusterStatus } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
 import type { Instance } from "./instances.ts";

@@ -10,11 +10,11 @@ import { formatTime } from "../../time.ts";
 import { factsOf } from "../facts/facts.ts";
 import {
   encryptionStatusOf,
+  findKeptKeys,
   keyRingErrors,
   keyRotationErrors,
   planKeyRotation,
   RING_KEYS_MAX,
-  findKeptKeys,
 } from "./key-rotation.ts";
 
 const HOUR = 3_600_000;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { makeCluster } from "../../../../testing/model/plan.ts";
 import { findShardProblems, findShardProgress, findStoreAvailable } from "./conditions.ts";
 import type { ShardingFacts } from "./facts.ts";
-import { makeCluster } from "../../../../testing/model/plan.ts";
 
 test("until the shard map is known, no condition advises deleting volume claims, which might hold a shard's data", () => {
   const objects = { cluster: null, children: [], pods: [], claims: [] };
