@@ -69,6 +69,9 @@ const status = {
   backup: { timeline: "5f0c", periods: [], keysNeeded: ["k1"] },
   restore: { mode: "Restore", request: "a", plan: "{}", lostSecondsMax: 0 },
 } satisfies Required<KVClusterStatus>;
+copyOf: "shop",
+history: { index: 7, term: 2, epoch: 2 ** 47, volumes: [{ claimUid: "a", podUid: "b", state: "Member" }] },
+emptyClaims: ["a"],
 
 test("`kubectl get kvc` shows Ready, Members, Leader, Version, Shards, Move and Age", async () => {
   const { kube, namespace } = server();
