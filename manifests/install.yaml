@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart dd8eafd780c802fb6a39d68ea7cecbc0
+# chart baa85546c2b47b1e8d648232d5ac7d4d
 ---
 apiVersion: v1
 kind: Namespace
@@ -1418,6 +1418,16 @@ spec:
                         required:
                           - name
                           - grants
+                    releasedNamespaces:
+                      type: array
+                      description: Clients that have lost their key namespace are denied until it's listed here. **Their remaining grants then apply to the whole store.** Remove each entry once it has worked.
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: A former `namespace` of a user or a policy.
+                        minLength: 1
+                        maxLength: 128
                     quotas:
                       type: array
                       description: How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.
@@ -3197,6 +3207,12 @@ rules:
       - pods/eviction
     verbs:
       - create
+  - apiGroups:
+      - ""
+    resources:
+      - resourcequotas
+    verbs:
+      - list
   - apiGroups:
       - ""
     resources:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart dd8eafd780c802fb6a39d68ea7cecbc0
+# chart baa85546c2b47b1e8d648232d5ac7d4d
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
