@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 55da2bb8b4413a0bdd6f16d203b5b508
+# chart baa85546c2b47b1e8d648232d5ac7d4d
 ---
 apiVersion: v1
 kind: Namespace
@@ -256,6 +256,10 @@ spec:
                       - name
                       - claimUid
                       - state
+                histories:
+                  type: string
+                  description: Set if the members held two histories when they stopped.
+                  maxLength: 8192
                 source:
                   type: string
                   description: The most advanced member.
@@ -480,6 +484,9 @@ spec:
                       type: boolean
                       description: The store has this shard, so it must never start empty again.
                       default: false
+                    leaving:
+                      type: boolean
+                      description: The store lacks this shard, and asks if it's empty.
                     restoreTime:
                       type: string
                       description: Identifies the restore of all shards.
@@ -2462,6 +2469,70 @@ spec:
                   type: string
                   description: "`clusterId` before the last recovery."
                   maxLength: 253
+                copyOf:
+                  type: string
+                  description: "Set if the volumes are a copy: the original's namespace."
+                  maxLength: 253
+                history:
+                  type: object
+                  description: The evidence on which the operator trusts a leader and deletes a claim.
+                  properties:
+                    index:
+                      type: integer
+                      description: Index of a committed log entry. A leader that lacks it was rolled back.
+                      minimum: 0
+                      format: int64
+                    term:
+                      type: integer
+                      description: Term of the leader that reported it.
+                      minimum: 0
+                      format: int64
+                    epoch:
+                      type: integer
+                      description: The random number that this leader drew.
+                      minimum: 0
+                      format: int64
+                    volumes:
+                      type: array
+                      description: What the volumes hold.
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          claimUid:
+                            type: string
+                            description: UID of the volume claim.
+                            maxLength: 253
+                          podUid:
+                            type: string
+                            description: UID of the pod that it had when it was last checked.
+                            maxLength: 253
+                          state:
+                            description: "`Blank`, `Member` and `Removed` volumes have no write that the leader lacks."
+                            type: string
+                            enum:
+                              - Blank
+                              - Member
+                              - Removed
+                              - Unchecked
+                              - InDoubt
+                        required:
+                          - claimUid
+                          - state
+                  required:
+                    - index
+                    - term
+                    - volumes
+                emptyClaims:
+                  type: array
+                  description: The claims of a leaving shard that it has confirmed to hold no keys.
+                  maxItems: 64
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: UID of a volume claim.
+                    maxLength: 253
                 volumeGeneration:
                   type: integer
                   description: Set after a recovery. With generation 2, the volume claims are `data2-NAME-N`.
@@ -2611,6 +2682,15 @@ spec:
                             type: string
                             description: Its cluster ID, if it is leaving.
                             maxLength: 253
+                          emptyClaims:
+                            type: array
+                            description: The claims of a leaving shard that it has confirmed to hold no keys.
+                            maxItems: 64
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              description: UID of a volume claim.
+                              maxLength: 253
                         required:
                           - number
                   required:

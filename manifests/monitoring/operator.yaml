@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 55da2bb8b4413a0bdd6f16d203b5b508
+# chart baa85546c2b47b1e8d648232d5ac7d4d
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

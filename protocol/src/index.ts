@@ -92,9 +92,11 @@ export {
   type ClusterStatus,
   changeResponseSchema,
   clusterStatusSchema,
+  type Epoch,
   type JoinBody,
   joinBodySchema,
   type LeaderResponse,
+  type Lineage,
   leaderResponseSchema,
   type MemberAddressesBody,
   type MemberInfo,
@@ -107,9 +109,8 @@ export {
   nodeIdentitySchema,
   type TransferBody,
   transferBodySchema,
-  type Epoch,
-  type Lineage,
 } from "./cluster.ts";
+export { type Holding, whyKept } from "./deletion.ts";
 export type { ErrorInfo } from "./errors.ts";
 export {
   concernsData,
@@ -122,6 +123,7 @@ export {
   problemType,
 } from "./errors.ts";
 export { formatEtag, headers, lacksLength, parseEtag, REQUEST_ID_PATTERN } from "./headers.ts";
+export { areContradictory, describeHistories, findHistories, type Histories } from "./histories.ts";
 export { encodeKeyPath, encodeKeyQuery, lockKeySuffix, prefixEnd } from "./keys.ts";
 export {
   type BatchOperation,

@@ -68,6 +68,14 @@ const status = {
   },
   backup: { timeline: "5f0c", periods: [], keysNeeded: ["k1"] },
   restore: { mode: "Restore", request: "a", plan: "{}", lostSecondsMax: 0 },
+  copyOf: "shop",
+  history: {
+    index: 7,
+    term: 2,
+    epoch: 2 ** 47,
+    volumes: [{ claimUid: "a", podUid: "b", state: "Member" }],
+  },
+  emptyClaims: ["a"],
 } satisfies Required<KVClusterStatus>;
 
 test("`kubectl get kvc` shows Ready, Members, Leader, Version, Shards, Move and Age", async () => {
