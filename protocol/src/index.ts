@@ -159,7 +159,7 @@ export {
   leaseSummarySchema,
 } from "./leases.ts";
 export { defaultLimits, MEMBER_NAME_PATTERN } from "./limits.ts";
-export { containsLineage, type Fork, findFork } from "./lineage.ts";
+export { containsLineage, type Fork, findFork, withoutIdleEpochs } from "./lineage.ts";
 export {
   type ClusterHistory,
   clusterHistorySchema,

@@ -39,6 +39,14 @@ export function containsLineage(whole: Lineage, part: Lineage): boolean {
   return epochAt(whole, part.index)?.id === last.id;
 }
 
+/** Drops the last leaders that wrote only the no-op with which each term begins (§8). */
+export function withoutIdleEpochs(lineage: Lineage): Lineage {
+  const epochs = lineage.epochs.slice(0, -1);
+  const previous = epochs.at(-1);
+  if (previous === undefined || lineage.epochs.at(-1)?.firstIndex !== lineage.index) return lineage;
+  return withoutIdleEpochs({ index: lineage.index - 1, term: previous.term, epochs });
+}
+
 function epochAt({ epochs }: Lineage, index: number): Epoch | undefined {
   return epochs.findLast(({ firstIndex }) => firstIndex <= index);
 }

@@ -201,6 +201,8 @@ export class LoggedNodes extends SimNodes {
       if (this.#hasQuorum(one) && !this.followersOf(one).some(({ pod }) => this.isServing(pod)))
         this.#elect(one);
     }
+    // Some leaders are stopped before their first write.
+    if (!this.#network.isLegacy && this.#world.random.chance(0.2)) this.#compare(all);
     for (const leader of this.leaders()) {
       const { members } = leader.disk.log;
       const heard = this.followersOf(leader).map(({ disk }) => disk.nodeId);

@@ -5,6 +5,7 @@ import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
 import { SAVED_STATUS_ANNOTATION, veleroLabels } from "../../../operator/src/model/names.ts";
 import { clusterWith } from "../../../operator/testing/model/desired.ts";
 import { deleteKeptClaims } from "../../../operator/testing/world/faults.ts";
+import type { LoggedDisk } from "../../../operator/testing/world/logs.ts";
 import { RollbackStage } from "./rollbacks.test-kit.ts";
 import { condition, sharded } from "./shards.test-kit.ts";
 
@@ -63,6 +64,18 @@ test("a member that was rolled back is replaced only after a person has deleted 
   assert.match(condition(stage.parent, "Available"), /^True/);
   deleteKeptClaims(stage.parent);
   await stage.ready();
+});
+
+test("a member that was rolled back is replaced automatically if it has accepted no write since", async () => {
+  const stage = await withOldFounder();
+  const disk = stage.parent.kubernetes.claimAt(0)?.disk as LoggedDisk;
+  const { log: previous } = disk;
+  const index = previous.index + 1;
+  const epoch = { term: previous.epochs.length + 1, id: 7, firstIndex: index, startedAtMs: 0 };
+  disk.log = { ...previous, previous, index, epochs: [...previous.epochs, epoch] };
+  disk.isRolledBack = true;
+  await stage.ready();
+  assert.equal(stage.parent.cluster.status?.replacements?.length, 1);
 });
 
 test("a recovery gives up a serving quorum only if it skips those members", async () => {

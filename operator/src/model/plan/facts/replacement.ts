@@ -1,3 +1,11 @@
+/**
+ * Which members need a replacement, for how long they have been missing, and which ones were
+ * replaced recently. steps/replace-member.ts acts on these facts.
+ *
+ * A member needs a replacement if its volume or machine is lost, corrupt or unreachable. Problems
+ * that a new volume can't fix don't count: a pod that crashes, can't be scheduled or lacks a
+ * Secret, a wrong image, or a learner that is catching up.
+ */
 import type { MissingStatus } from "../../api/types.ts";
 import { ordinalOf } from "../../names.ts";
 import { compareQuantities } from "../../quantity.ts";
@@ -13,6 +21,7 @@ import { type Facts, isWanted, leaderOf, quorumOf } from "./facts.ts";
 import type { Instance } from "./instances.ts";
 import type { MemberFact } from "./members.ts";
 import { hasFormerClass } from "./storage-move.ts";
+import { whyClaimIsKept } from "./volumes.ts";
 
 export interface Loss {
   readonly why: string;
@@ -40,6 +49,8 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   }
   const risk = whyDataIsAtRisk(instance);
   if (risk !== null) return { why: risk, data: "atRisk" };
+  if (instance.state === "rolledBack" && whyClaimIsKept(facts.volumes, instance) === null)
+    return { why: "it was rolled back, and has accepted no write since", data: "gone" };
   // A member in contact with the leader isn't lost, even if the operator can't reach it.
   const why = isHeard ? null : whyUnreachable(facts, instance);
   return why === null

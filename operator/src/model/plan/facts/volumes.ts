@@ -4,7 +4,7 @@
  * bound to the claims' UIDs and to an entry of the leader's log, so that they're void after a
  * restore of the objects or of the leader's volume (docs/operations/volume-snapshots.md).
  */
-import { type ClusterStatus, containsLineage, type Holding, whyKept } from "@kvcluster/protocol";
+import { type ClusterStatus, containsLineage, findFork, type Holding, whyKept, withoutIdleEpochs } from "@kvcluster/protocol";
 import { isFromOtherCluster } from "../../api/saved-status.ts";
 import type { HistoryStatus, KVCluster, KVClusterStatus } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
@@ -155,8 +155,7 @@ function nextRecord(evidence: Evidence, instance: Instance): VolumeRecord | unde
   const claimUid = claim.uid;
   const checked = { claimUid, ...(pod && { podUid: pod.uid }) };
   if (isBlank(instance)) return { ...checked, state: "Blank" };
-  if (instance.state === "rolledBack" || instance.state === "foreign")
-    return { claimUid, state: "InDoubt" };
+  if (mayHaveOwnWrites(leader, instance)) return { claimUid, state: "InDoubt" };
   const isNew = claim.wasCreatedBlank === true && isUnbroken && pod?.isStarted !== true;
   const record = recordOf(before, instance) ?? { ...checked, state: isNew ? "Blank" : "Unchecked" };
   const isMember = leader?.members.some((one) => one.name === name) === true;
@@ -186,12 +185,25 @@ function isReplica(leader: ClusterStatus, instance: Instance, record: VolumeReco
       node.stored.revision <= leader.node.revision
     );
   }
-  const { lineage, lastTerm, lastIndex = 0 } = node.status?.node ?? {};
+  return hasAllWrites(leader, node.status);
+}
+
+/** Whether a node has left the leader's history, unless it has provably written nothing since. */
+function mayHaveOwnWrites(leader: ClusterStatus | null, { state, node }: Instance): boolean {
+  if (state !== "rolledBack") return state === "foreign";
+  const status = node?.type === "responded" ? node.status : null;
+  if (status?.node.lineage === undefined || leader?.node.lineage === undefined) return true;
+  // Without a fork, the leader has the same history, and is about to stop too.
+  return findFork(status.node.lineage, leader.node.lineage) === null || !hasAllWrites(leader, status);
+}
+
+function hasAllWrites(leader: ClusterStatus, status: ClusterStatus | null): boolean {
+  const { lineage, lastTerm, lastIndex = 0 } = status?.node ?? {};
   if (lineage === undefined || leader.node.lineage === undefined) return false;
   // A follower may have acknowledged entries that it doesn't know to be committed.
   return (
     lastTerm === lineage.term &&
-    containsLineage(leader.node.lineage, { ...lineage, index: lastIndex })
+    containsLineage(leader.node.lineage, withoutIdleEpochs({ ...lineage, index: lastIndex }))
   );
 }
 
@@ -212,7 +224,7 @@ function holdingOf(
 ): Holding {
   const { state, claim, pod } = instance;
   if (isBlank(instance) || (claim?.phase === "Lost" && state === "unreachable")) return "blank";
-  if (state === "rolledBack" || state === "foreign") return state;
+  if (mayHaveOwnWrites(leader, instance)) return state === "foreign" ? state : "rolledBack";
   if (claim !== null && isForeignClaim(cluster, claim)) return "foreign";
   if (!isProof(record)) return "unknown";
   if (leader !== null) return "replica";

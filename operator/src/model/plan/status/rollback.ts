@@ -2,7 +2,7 @@
 import { describeHistories, type Histories } from "@kvcluster/protocol";
 import type { Facts } from "../facts/facts.ts";
 import type { Instance } from "../facts/instances.ts";
-import { deletionCommand } from "../facts/volumes.ts";
+import { deletionCommand, whyClaimIsKept } from "../facts/volumes.ts";
 
 function recoverCommand({ cluster: { metadata } }: Facts): string {
   return `kubectl kv recover ${metadata.name} -n ${metadata.namespace}`;
@@ -37,7 +37,7 @@ export function describeRollback(facts: Facts): string | null {
 
 /** Describes the nodes that have stopped while the others serve. Null if there are none. */
 export function describeStopped(facts: Facts): string | null {
-  const stopped = stoppedOf(facts).filter(({ claim }) => claim?.isDeleting !== true);
+  const stopped = stoppedOf(facts).filter((one) => whyClaimIsKept(facts.volumes, one) !== null);
   if (stopped.length === 0) return null;
   const names = stopped.map(({ name }) => name).join(", ");
   const what = `${names}: rolled back, and may have the only copy of writes since then`;

@@ -87,7 +87,8 @@ function whyNotYet(facts: Facts, { member, loss, why }: LostMember): StepResult 
     return blocked(`a new pod wouldn't start: ${facts.startErrors.join("; ")}`);
   }
   const due = replaceableAt(facts, member);
-  if (loss.data !== "atRisk" && facts.now < due) {
+  const mayRecover = loss.data !== "atRisk" && member.instance?.state !== "rolledBack";
+  if (mayRecover && facts.now < due) {
     return waiting(`it will be replaced unless it recovers by ${formatTime(due)}`);
   }
   const rest = countQuorum(facts.members.filter(({ nodeId }) => nodeId !== member.nodeId));
@@ -168,8 +169,8 @@ function whyDiscarded(facts: Facts, instance: Instance): string | null {
   if (state === "removed") {
     return nodeId === null ? "it was removed" : `node ${nodeId} was removed`;
   }
-
   if (state === "corrupt") return "its data is corrupt";
+  if (state === "rolledBack") return "it was rolled back";
   // Finish deleting a volume claim whose deletion has begun, so that no new member uses it.
   if (claim?.isDeleting === true) return "its claim is being deleted";
   if (hasOversizedClaim(facts, instance)) return "its unbound claim is larger than the spec";
