@@ -49,3 +49,8 @@ export function describeHistories({ winners, losers }: Histories): string {
     `log is the most advanced. To keep that of ${losers.join(", ")} instead`
   );
 }
+
+/** Returns the Kubernetes namespace in a peer address or host, if the operator has assigned it. */
+export function namespaceOfPeer(address: string): string | undefined {
+  return /^[^.]+\.[^.]+-peers\.([^.]+)\.svc(?::\d+)?$/.exec(address)?.[1];
+}

@@ -123,7 +123,13 @@ export {
   problemType,
 } from "./errors.ts";
 export { formatEtag, headers, lacksLength, parseEtag, REQUEST_ID_PATTERN } from "./headers.ts";
-export { areContradictory, describeHistories, findHistories, type Histories } from "./histories.ts";
+export {
+  areContradictory,
+  describeHistories,
+  findHistories,
+  type Histories,
+  namespaceOfPeer,
+} from "./histories.ts";
 export { encodeKeyPath, encodeKeyQuery, lockKeySuffix, prefixEnd } from "./keys.ts";
 export {
   type BatchOperation,

@@ -53,6 +53,7 @@ import {
   type TransportStats,
 } from "../transport/index.ts";
 import { alarmsOf, SAMPLE_MS, WriteFailures } from "./alarms.ts";
+import { isInOtherNamespace, lookupWithinNamespace } from "./copy-isolation.ts";
 import { DiskAllowances } from "./disk-allowances.ts";
 import {
   DiskMonitor,
@@ -546,6 +547,12 @@ export class KvNode implements NodeService {
     shards: Shards | null,
   ): Archiver {
     const { config, destination = null, keys, runtime, log } = this.#setup;
+    const { members } = replica.status().raft.configuration;
+    const isCopy = members.some((one) =>
+      isInOtherNamespace(config.advertise.peerAddress, one.peerAddress),
+    );
+    if (isCopy)
+      log.error("the volume is a copy from another namespace: not using peers or the archive");
     const archiver = new Archiver({
       clusterId: recovered.identity.clusterId,
       shard: Math.max(0, config.sharding.shard),
@@ -554,7 +561,7 @@ export class KvNode implements NodeService {
         askOthers: (action) => shards.askOthers(action),
       }),
       options: config.backup,
-      destination,
+      destination: isCopy ? null : destination,
       replica,
       storage,
       keys,
@@ -611,6 +618,7 @@ export class KvNode implements NodeService {
       listen: listenAddress(config.listen.peer),
       secrets: peerSecrets,
       certificate: peerCertificate,
+      lookup: lookupWithinNamespace(config.advertise.peerAddress),
       onQuery: (from, query) => this.#onQuery(from, query),
       runtime,
       log,

@@ -71,9 +71,11 @@ test("claims have the size and class of the spec, and no class when it names non
 test("a node learns its name and addresses from its pod", () => {
   assert.deepEqual(env({ tls: { mode: "Disabled" } }), {
     KVCLUSTER_NAME: undefined,
+    KV_POD_NAMESPACE: undefined,
     KVCLUSTER_CONFIG: "/etc/kvcluster/config/node.yaml",
-    KVCLUSTER_ADVERTISE_PEER_ADDRESS: "$(KVCLUSTER_NAME).store-peers.shop.svc:5100",
-    KVCLUSTER_ADVERTISE_CLIENT_ADDRESS: "http://$(KVCLUSTER_NAME).store-peers.shop.svc:5000",
+    KVCLUSTER_ADVERTISE_PEER_ADDRESS: "$(KVCLUSTER_NAME).store-peers.$(KV_POD_NAMESPACE).svc:5100",
+    KVCLUSTER_ADVERTISE_CLIENT_ADDRESS:
+      "http://$(KVCLUSTER_NAME).store-peers.$(KV_POD_NAMESPACE).svc:5000",
     KVCLUSTER_PEERS_TLS_CERTIFICATE_FILE: "/etc/kvcluster/peer-tls/$(KVCLUSTER_NAME).crt",
     KVCLUSTER_PEERS_TLS_KEY_FILE: "/etc/kvcluster/peer-key/tls.key",
     KVCLUSTER_PEERS_TLS_CA_FILE: "/etc/kvcluster/peer-tls/ca.crt",

@@ -19,7 +19,9 @@ function load(spec: object, others: Others = {}): Config {
   const name = "store-0";
   const expanded = env.map((variable) => [
     variable.name,
-    variable.value?.replaceAll("$(KVCLUSTER_NAME)", name) ?? name,
+    variable.value
+      ?.replaceAll("$(KVCLUSTER_NAME)", name)
+      .replaceAll("$(KV_POD_NAMESPACE)", "shop") ?? name,
   ]);
   const map = childOf(inputs, "ConfigMap/store-config");
   return loadConfig({

@@ -29,11 +29,19 @@ const ownName: JsonObject = {
   valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "metadata.name" } },
 };
 
+/** A copy of a pod must advertise its own namespace, so that its node stays away from the original. */
+const ownNamespace = {
+  name: "KV_POD_NAMESPACE",
+  valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } },
+};
+
 function environment(cluster: KVCluster, own: readonly JsonObject[]): readonly JsonObject[] {
   const { metadata, spec } = cluster;
-  const addresses = memberAddresses(metadata, `$(${NAME_VARIABLE})`, schemeOf(cluster));
+  const location = { name: metadata.name, namespace: `$(${ownNamespace.name})` };
+  const addresses = memberAddresses(location, `$(${NAME_VARIABLE})`, schemeOf(cluster));
   return [
     ...own,
+    ownNamespace,
     { name: "KVCLUSTER_CONFIG", value: paths.config },
     { name: "KVCLUSTER_ADVERTISE_PEER_ADDRESS", value: addresses.peerAddress },
     { name: "KVCLUSTER_ADVERTISE_CLIENT_ADDRESS", value: addresses.clientAddress },

@@ -3,6 +3,7 @@
  * and its members' addresses, so their nodes would join it and write to its archive. No node runs
  * on them until a recovery has made them a store of their own.
  */
+import { namespaceOfPeer } from "@kvcluster/protocol";
 import type { Observed } from "../../observed.ts";
 import { hasSharding, isShard, namesOf } from "../../store.ts";
 import { isBeingDeleted, mayUseVolumes } from "./store-views.ts";
@@ -19,7 +20,7 @@ function reportedOrigins({ nodes }: Observed): readonly Origin[] {
     const { clusterId, members } = node.status;
     return members.map(({ peerAddress }) => ({
       clusterId,
-      namespace: /-peers\.([^.]+)\.svc:/.exec(peerAddress)?.[1],
+      namespace: namespaceOfPeer(peerAddress),
     }));
   });
 }

@@ -4,7 +4,14 @@
  * bound to the claims' UIDs and to an entry of the leader's log, so that they're void after a
  * restore of the objects or of the leader's volume (docs/operations/volume-snapshots.md).
  */
-import { type ClusterStatus, containsLineage, findFork, type Holding, whyKept, withoutIdleEpochs } from "@kvcluster/protocol";
+import {
+  type ClusterStatus,
+  containsLineage,
+  findFork,
+  type Holding,
+  whyKept,
+  withoutIdleEpochs,
+} from "@kvcluster/protocol";
 import { isFromOtherCluster } from "../../api/saved-status.ts";
 import type { HistoryStatus, KVCluster, KVClusterStatus } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
@@ -194,7 +201,9 @@ function mayHaveOwnWrites(leader: ClusterStatus | null, { state, node }: Instanc
   const status = node?.type === "responded" ? node.status : null;
   if (status?.node.lineage === undefined || leader?.node.lineage === undefined) return true;
   // Without a fork, the leader has the same history, and is about to stop too.
-  return findFork(status.node.lineage, leader.node.lineage) === null || !hasAllWrites(leader, status);
+  return (
+    findFork(status.node.lineage, leader.node.lineage) === null || !hasAllWrites(leader, status)
+  );
 }
 
 function hasAllWrites(leader: ClusterStatus, status: ClusterStatus | null): boolean {
