@@ -16,10 +16,12 @@ scenario("a copy uses neither the original's archive nor its members", async (ar
 
   await site.restart({ advertise: addressIn("drill") });
   await assert.rejects(admin.startFullBackup(), { code: "BACKUP_DISABLED" });
-  const peer = await site.cluster.addProcess();
-  await site.cluster.admit(peer);
-  await site.cluster.isComplete();
-  await admin.updateMember(peer.name, addressIn("shop", 1));
+  await admin.addMember({
+    ...addressIn("shop", 1),
+    name: "store-1",
+    clientAddress: "http://store-1:5000",
+    incarnation: "1".repeat(32),
+  });
   await eventually("the copy doesn't connect", () => {
     return site.node.log().includes("store-1.store-peers.shop.svc is in another namespace");
   });
