@@ -4,7 +4,7 @@
  * Event's name is derived from its content, so that this also works across restarts.
  */
 import { createHash } from "node:crypto";
-import { API_GROUP, API_VERSION, type EventIntent, type KVCluster } from "../model/index.ts";
+import { API_GROUP, API_VERSION, type EventIntent } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import { isKubeError } from "./client/kube-error.ts";
 import { createObject, patchObject } from "./client/objects.ts";
@@ -12,13 +12,18 @@ import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
 import { microTime } from "./clock.ts";
 
+/** Identifies the KVCluster of an Event, which may be invalid. */
+interface Regarded {
+  readonly metadata: { readonly namespace: string; readonly name: string; readonly uid: string };
+}
+
 export interface EventRecorderOptions {
   readonly connection: KubeConnection;
   readonly clock: KubeClock;
   /** The reporting process, named by its identity in the leader election Lease. */
   readonly instance: string;
   /** Called with an Event that the per-object rate limit dropped, so that it can be logged. */
-  readonly onDropped?: (cluster: KVCluster, event: EventIntent) => void;
+  readonly onDropped?: (cluster: Regarded, event: EventIntent) => void;
 }
 
 /** Limits of the API (events.k8s.io/v1): note 1024 bytes, instance 128. */
@@ -55,7 +60,7 @@ export class EventRecorder {
   }
 
   /** Records an Event on a cluster. @throws KubeError */
-  async record(cluster: KVCluster, event: EventIntent): Promise<void> {
+  async record(cluster: Regarded, event: EventIntent): Promise<void> {
     const now = this.#options.clock.monotonic();
     const name = eventName(cluster, event);
     const reported = this.#reported.get(name);
@@ -81,7 +86,7 @@ export class EventRecorder {
     return true;
   }
 
-  async #create(cluster: KVCluster, event: EventIntent, name: string): Promise<void> {
+  async #create(cluster: Regarded, event: EventIntent, name: string): Promise<void> {
     const { connection, clock, instance } = this.#options;
     const { namespace } = cluster.metadata;
     try {
@@ -105,7 +110,7 @@ export class EventRecorder {
     }
   }
 
-  async #count(cluster: KVCluster, name: string, count: number): Promise<void> {
+  async #count(cluster: Regarded, name: string, count: number): Promise<void> {
     const { connection, clock } = this.#options;
     const key = { namespace: cluster.metadata.namespace, name };
     const series = { count: Math.max(2, count), lastObservedTime: microTime(clock.now()) };
@@ -126,13 +131,13 @@ export class EventRecorder {
   }
 }
 
-function eventName(cluster: KVCluster, event: EventIntent): string {
+function eventName(cluster: Regarded, event: EventIntent): string {
   const reported = JSON.stringify([cluster.metadata.uid, event.type, event.reason, event.note]);
   const digest = createHash("sha256").update(reported).digest("hex").slice(0, 16);
   return `${cluster.metadata.name}.${digest}`;
 }
 
-function referenceTo({ metadata }: KVCluster): Readonly<Record<string, string>> {
+function referenceTo({ metadata }: Regarded): Readonly<Record<string, string>> {
   return {
     apiVersion: `${API_GROUP}/${API_VERSION}`,
     kind: "KVCluster",

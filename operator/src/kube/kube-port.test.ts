@@ -11,6 +11,8 @@ import { controllerRef, type KubeAction, RESTORE_ANNOTATION } from "../model/ind
 import type { KubePort } from "../reconcile/index.ts";
 import { Caches } from "./cache/caches.ts";
 import { OwnWrites } from "./cache/own-writes.ts";
+import { decodeItem } from "./client/page-list.ts";
+import { resources } from "./client/resources.ts";
 import { EventRecorder } from "./event-recorder.ts";
 import { createKubePort } from "./kube-port.ts";
 import { TokenIssuer } from "./secrets/token-issuer.ts";
@@ -329,6 +331,20 @@ test("a KVCluster that violates the schema is reported with the invalid field, a
   const failed = assert.rejects(read, { code: "malformed", message: /shop\/store: .*replicas/ });
   (await bench.server.next()).reply(200, wireCluster("1", { replicas: "many" }));
   await failed;
+});
+
+test("an invalid or oversized KVCluster gets an Event that says why", async (t) => {
+  const bench = await start(t);
+  const recorded = t.mock.method(EventRecorder.prototype, "record", async () => undefined);
+  for (const [replicas, why] of [
+    ["many", /replicas/],
+    [Array(3000).fill(0), /make it smaller/],
+  ] as const) {
+    const scope = { resource: resources.kvCluster, isShared: true };
+    bench.caches.cluster = () => decodeItem(scope, wireCluster("1", { replicas }));
+    await assert.rejects(bench.port.cluster(KEY), { code: "malformed" });
+    assert.match(recorded.mock.calls.at(-1)?.arguments[1]?.note ?? "", why);
+  }
 });
 
 function restore(name: string, clusterName: string): object {

@@ -74,8 +74,17 @@ class ApiServerPort implements KubePort {
       this.#ownWrites.forget(key);
       this.#mutations.forget(key);
       this.#absences.forget(key);
+      return null;
     }
-    return decodeCluster(cached === null ? null : this.#ownWrites.newest(cached));
+    try {
+      return decodeCluster(this.#ownWrites.newest(cached));
+    } catch (error) {
+      // Its status stays: it holds the store's records, and can't be rewritten without reading it.
+      const note = `this resource isn't reconciled: ${(error as Error).message}`;
+      const event = { type: "Warning", reason: "Misconfigured", note } as const;
+      await this.#events.record(cached, event).catch(() => undefined);
+      throw error;
+    }
   }
 
   async observe(cluster: KVCluster, mode: ReadMode = "cached"): Promise<KubeView> {

@@ -429,3 +429,19 @@ test("a pass with slow requests ends early, so that it can't hold a worker", asy
   assert.ok(result.type === "reconciled");
   assert.deepEqual([result.done.length, result.failures[0]?.code], [2, "timeout"]);
 });
+
+test("the caches, which know of no dry run, don't clear a blocked update's report", async () => {
+  const about = { message: "", observedGeneration: 1, lastTransitionTime: "" };
+  const progressing = (status: "True" | "False", reason: string) => ({
+    conditions: [{ type: "Progressing" as const, status, reason, ...about }],
+  });
+  const blocked = progressing("False", "RollFailing");
+  const ports = new Ports();
+  ports.cached = clusterWith(blocked);
+  ports.fresh = ports.cached;
+  const { status } = await run(ports, () => ({
+    actions: [],
+    status: ports.calls.includes("observe fresh") ? blocked : progressing("True", "Rolling"),
+  }));
+  assert.deepEqual(status.conditions, blocked.conditions);
+});

@@ -82,6 +82,8 @@ export interface Facts {
   readonly formerKeys: ObservedCertificates["formerKeys"] | null;
   /** Why a pod that starts now would be rejected, hang or fail. No serving pod is stopped then. */
   readonly startErrors: readonly string[];
+  /** Whether the API server would reject a new pod. Even a stuck pod is better than none. */
+  readonly isReplacementRejected: boolean;
   /** Desired replicas of the StatefulSet. */
   readonly replicas: number;
   readonly whenDeleted: Retention;
@@ -144,6 +146,7 @@ export function factsOf(observed: Observed): Facts {
     updateRevision: revisionOf(statefulSet),
     formerKeys: observed.certificates?.formerKeys ?? null,
     startErrors: startErrors(observed).concat(observed.replacementError ?? []),
+    isReplacementRejected: observed.replacementError !== undefined,
     replicas: recovery === null ? replicasOf(observed, store, wanted) : 0,
     whenDeleted: appliedRetention(observed),
     storageMove,

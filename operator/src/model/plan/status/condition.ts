@@ -55,8 +55,14 @@ const HEALTHY = [
   ["Stalled", "False"],
 ] as const;
 
-/** Whether a planned status reports trouble that the live one doesn't. */
+/** The reasons of work that a pod's dry run may have blocked. The caches know nothing of that. */
+const BLOCKED_BY_DRY_RUN: readonly string[] = ["RollFailing", "MoveBlocked", "Replacing"];
+
+/** Whether a planned status reports trouble that the live one doesn't, or ends such a block. */
 export function hasNewAlarm(live: KVClusterStatus | undefined, planned: KVClusterStatus): boolean {
+  const [before, after] = [conditionOf(live, "Progressing"), conditionOf(planned, "Progressing")];
+  const wasBlocked = before?.status === "False" && BLOCKED_BY_DRY_RUN.includes(before.reason);
+  if (wasBlocked && after?.status === "True") return true;
   return HEALTHY.some(([type, healthy]) => {
     const [was, is] = [conditionOf(live, type), conditionOf(planned, type)];
     if (is === null || is.status === healthy) return false;

@@ -215,3 +215,12 @@ test("no pod is stopped, and no leader changed, while a new pod would be rejecte
     assert.match(JSON.stringify(outcome.pending), /RollFailing.*too big/);
   }
 });
+
+test("crashing pods, which may yet recover, stay while a new pod would be rejected", () => {
+  const crashing = { ...old, isReady: false, problem: "CrashLoopBackOff" };
+  const nodes = { 1: "unreachable", 2: "unreachable" } as const;
+  const observed = observe({ nodes, leader: null, podChanges: { 1: crashing, 2: crashing } });
+  const outcome = runSteps(factsOf({ ...observed, replacementError: "too big" }));
+  assert.equal(outcome.act, null);
+  assert.match(JSON.stringify(outcome.pending), /RollFailing.*too big/);
+});

@@ -19,6 +19,8 @@ import { event, type Step, type StepResult } from "./step.ts";
 
 export const stuckPods: Step = (facts) => {
   if (facts.spec.updatePolicy.pause || !facts.hasQueriedNodes) return null;
+  // The rolling update reports it.
+  if (facts.isReplacementRejected) return null;
   const idle = facts.instances.filter(
     (instance) => isOutdated(facts, instance) && isIdle(facts, instance),
   );
