@@ -15,3 +15,22 @@ test("floors beyond the size limit are merged, and still hide their history", ()
   for (const at of [0, 2000, 3999]) assert.notEqual(floorOf(`t${at}/a`, at + 1), null);
   assert.equal(floorOf("other", 3000), null);
 });
+
+test("the reads of a transaction don't each compare all of its ranges with all floors", () => {
+  const floors = Array.from({ length: 100 }, (_, at) => ({
+    prefix: `t${at}/`,
+    kept: [],
+    revision: 9,
+  }));
+  let uses = 0;
+  const ranges = Array.from({ length: 100 }, () => ({
+    get start() {
+      uses += 1;
+      return Buffer.from("other");
+    },
+    end: null,
+  }));
+  for (const _ of ranges) assert.equal(findFloor(floors, ranges, 1), null);
+  assert.equal(uses, ranges.length);
+  assert.equal(findFloor([...floors, { prefix: "o", kept: [], revision: 10 }], ranges, 1), 10);
+});

@@ -84,14 +84,41 @@ export function vacatedAfter(
   );
 }
 
-function hides({ prefix, kept }: HistoryFloor, range: KeySpan): boolean {
-  const start = toBound(range.start);
-  const end = range.end === null ? `${start}\0` : toBound(range.end);
+/** A range in the form of `toBound`. An empty end is no limit. */
+interface Bounds {
+  readonly start: string;
+  readonly end: string;
+}
+
+function hides({ prefix, kept }: HistoryFloor, { start, end }: Bounds): boolean {
   const overlaps = start.startsWith(prefix) || (start < prefix && (end === "" || prefix < end));
   const isInside = (one: string): boolean =>
     start.startsWith(one) && end !== "" && end <= toBound(prefixEnd(fromBound(one)));
   return overlaps && !kept.some(isInside);
 }
+
+/** Returns the revision of the highest floor that includes one of the ranges, or 0. */
+function highestFloor(floors: readonly HistoryFloor[], ranges: readonly KeySpan[]): number {
+  if (ranges.length === 0) return 0;
+  const all = ranges.map(({ start, end }) => ({
+    start: toBound(start),
+    end: end === null ? `${toBound(start)}\0` : toBound(end),
+  }));
+  // One range around all of them rules out the floors of other tenants.
+  const around = all.reduce((one, other) => ({
+    start: (one.start < other.start ? one : other).start,
+    end: one.end && other.end && (one.end > other.end ? one : other).end,
+  }));
+  const applies = (floor: HistoryFloor): boolean =>
+    hides(floor, around) && all.some((range) => hides(floor, range));
+  return floors.findLast(applies)?.revision ?? 0;
+}
+
+/** The result for each request's ranges. A transaction asks for each of up to 10,000 reads. */
+const found = new WeakMap<
+  readonly KeySpan[],
+  { floors: readonly HistoryFloor[]; highest: number }
+>();
 
 /** Returns the highest floor that hides the state of some ranges at a revision, or null. */
 export function findFloor(
@@ -99,9 +126,9 @@ export function findFloor(
   ranges: readonly KeySpan[],
   revision: number,
 ): number | null {
-  // Most reads are above all floors, and end the search at once.
-  const found = floors.findLast(
-    (floor) => floor.revision <= revision || ranges.some((range) => hides(floor, range)),
-  );
-  return found !== undefined && found.revision > revision ? found.revision : null;
+  if ((floors.at(-1)?.revision ?? revision) <= revision) return null;
+  const known = found.get(ranges);
+  const highest = known?.floors === floors ? known.highest : highestFloor(floors, ranges);
+  found.set(ranges, { floors, highest });
+  return highest > Math.max(revision, 0) ? highest : null;
 }
