@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { generatePassword } from "../../../client/src/password.ts";
 import { putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
-import { until } from "../../testing/api/http/api.ts";
+import { makeApi, until } from "../../testing/api/http/api.ts";
 import { endpoints, type Sample, startApis, type TestNode } from "../../testing/api/methods.ts";
 import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
 
@@ -85,11 +85,54 @@ test("a lost namespace is stored, and voids its clients' grants until it's relea
   await node.send({ method: "PUT", url: "/v1/kv/red/a", payload: "secret" });
   assert.match(await watch.read(), /FORBIDDEN/);
   node.auth.authorizer.setUsers(null);
-  assert.equal(await statusWith({ policies: [] }), 503);
+  assert.equal(await statusWith({ policies: [] }), 403);
+  const other = { authorization: node.bearer(grants, "other") };
+  assert.equal((await node.send({ url: "/v1/kv/a", headers: other })).statusCode, 503);
   node.auth.authorizer.setUsers(stored);
   assert.equal(await statusWith({ policies: [{ ...own, name: "renamed" }] }), 200);
   assert.equal(await statusWith({ policies: [], releasedNamespaces: ["red/"] }), 200);
   assert.deepEqual(node.auth.authorizer.wantedBindings(), []);
+});
+
+for (const isStored of [false, true]) {
+  const store = isStored ? "is out of reach" : "never got its record";
+  test(`a policy that is removed during a restart frees nobody if the store ${store}`, async () => {
+    using directory = makeDirectory();
+    const own = { name: "red", match: { iss: ISSUER, sub: "red" }, namespace: "red/", grants: [] };
+    const file = directory.write("policies", JSON.stringify({ policies: [own] }));
+    await using before = await makeApi(`--auth.policiesFile=${file}`);
+    const save = await before.auth.keepBindings(`${directory.path}/bindings`);
+    if (isStored) {
+      await before.setup.service.users.saveBindings();
+      await until(() => before.auth.authorizer.wantedBindings() === null);
+      await save();
+    }
+    await using after = await makeApi();
+    const { authorizer } = after.auth;
+    if (isStored) authorizer.setUsers(null);
+    await after.auth.keepBindings(`${directory.path}/bindings`);
+    assert.deepEqual(authorizer.authenticate(after.bearer(undefined, "red")).grants, []);
+    // The store may have released a binding that it had, so only the others are stored again.
+    authorizer.setUsers({ revision: 3, users: [], roles: [] });
+    assert.equal(authorizer.wantedBindings()?.length, isStored ? undefined : 1);
+  });
+}
+
+test("a new node catches up before it lets a former tenant with admin write", async () => {
+  await using api = await makeApi();
+  const { memory } = api.node;
+  const caughtUp = Promise.withResolvers<void>();
+  [memory.staleness, memory.gate] = [null, caughtUp.promise];
+  const headers = { authorization: api.bearer(undefined, "red") };
+  const put = api.send({ method: "PUT", url: "/v1/users/mine", headers, payload: { roles: [] } });
+  await until(() => memory.barriers > 0);
+  const match = JSON.stringify({ iss: ISSUER, sub: "red" });
+  const bindings = [{ source: "policy red", match, namespace: "red/" }];
+  const records = { bindings, floors: [], vacated: [] };
+  api.auth.authorizer.setUsers({ revision: 2, users: [], roles: [], records });
+  caughtUp.resolve();
+  await put;
+  assert.equal(api.auth.authorizer.hasUser("mine"), false);
 });
 
 function pastReads(key: string, at: number): readonly (readonly [string, Sample])[] {
@@ -136,6 +179,13 @@ async function assertHiddenAfter(succession: Parameters<TestNode["send"]>[0]): P
     }
   }
   assert.equal((await swap()).json().code, "OUTCOME_UNKNOWN");
+  const success = [
+    { request: { $case: "requestPut", value: putOf("b", "new") } },
+    { request: { $case: "requestRange", value: { ...rangeOf("a"), revision: BigInt(revision) } } },
+  ];
+  const mixed = node.call(named("/etcdserverpb.KV/Txn"), inRed, { message: { success } });
+  assert.match(`${await mixed.head} ${await mixed.read()}`, /has been compacted/);
+  assert.equal((await node.send({ method: "GET", url: "/v1/kv/red/b" })).statusCode, 404);
   const read = (authorization: string, key: string, at = revision) =>
     node.send({ method: "GET", url: `/v1/kv/${key}?revision=${at}`, headers: { authorization } });
   assert.equal((await read(inRed, "a", revision + 1)).statusCode, 404);

@@ -17,6 +17,7 @@ import {
 import type { AuthFailureReason } from "./failures.ts";
 import { type AuthLog, createFailureLog } from "./failures.ts";
 import { peerSecretsSource } from "./peer-secrets.ts";
+import { keepBindings, type SaveBindings } from "./policies/bindings-file.ts";
 import { findUnmatchableReason } from "./policies/effective-rules.ts";
 import { noPolicies, type PolicySet, parsePolicies } from "./policies/policies.ts";
 import { loadWatchedKeys } from "./tokens/key-sources.ts";
@@ -102,6 +103,8 @@ export interface Auth {
   readonly logins: LoginRenewals;
   /** Loads the renewals of login tokens from a file, and saves them there from now on. */
   keepLogins(path: string): Promise<StopSaving>;
+  /** Loads the namespaces' bindings from a file, and saves them when the policies change. */
+  keepBindings(path: string): Promise<SaveBindings>;
   /** Returns the peer secrets. This node authenticates with the first, and accepts any of them. */
   peerSecrets(): readonly Uint8Array[];
   /** The client port's certificate, or null for plain HTTP. `start` begins watching its files. */
@@ -225,6 +228,11 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
     authorizer: createTokenAuthorizer({ verifier, logIn, failures, nowMs }),
     logins: loginsOf(verifier, options),
     keepLogins: (path) => keepRenewals(verifier.renewals, { path, log, nowMs }),
+    keepBindings: async (path) => {
+      const save = await keepBindings(verifier, path, log);
+      policies.start(() => void save());
+      return save;
+    },
     peerSecrets: () => peerSecrets.current(),
     certificate,
     peerCertificate,

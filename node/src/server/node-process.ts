@@ -36,6 +36,7 @@ import {
   shardingStats,
 } from "../service/index.ts";
 import {
+  BINDINGS_FILE,
   type DataDir,
   KEY_USE_FILE,
   LOGINS_FILE,
@@ -113,6 +114,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   if ("haltedAs" in directory) return await startHalted(setup, { auth, audit }, directory);
   const encryption = await openKeys(setup, { auth, audit, directory });
   const stopSavingLogins = await auth.keepLogins(join(directory.path, LOGINS_FILE));
+  const saveBindings = await auth.keepBindings(join(directory.path, BINDINGS_FILE));
   const usage = new NodeUsage();
   let metrics: Metrics | null = null;
   const node = new KvNode({
@@ -127,20 +129,19 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     onLeaseExpired: (expired) => recordExpiry(audit, config.name, expired),
     onFatal: (error) => setup.runtime.fatal(error),
   });
-  const history: OwnHistory = (everyMs, sinceMs) => made.history(everyMs, sinceMs);
   const service = makeService(setup, {
     node,
     auth,
     audit,
     sealer: encryption,
-    history,
+    history: (everyMs, sinceMs) => made.history(everyMs, sinceMs),
     usage,
     peers: node.peers,
     shards: node.shards,
     backup: (action, deadlineMs) => node.backup(action, deadlineMs),
   });
   auth.followQuotas((quotas) => service.quotas.follow(quotas));
-  const made = createMetrics({
+  const made: Metrics = createMetrics({
     node,
     version,
     transport: () => node.transportStats(),
@@ -157,7 +158,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     backup: () => node.backupStats(),
   });
   metrics = made;
-  const keeping = setInterval(() => tick(made, service), HISTORY_TICK_MS).unref();
+  const keeping = setInterval(() => tick(made, service, saveBindings), HISTORY_TICK_MS).unref();
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
   service.userSync.start();
@@ -172,10 +173,15 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   };
 }
 
-function tick(metrics: Metrics, { tenants, users }: Service): void {
+function tick(
+  metrics: Metrics,
+  { tenants, users }: Service,
+  saveBindings: () => Promise<void>,
+): void {
   metrics.keepHistory(Date.now());
   tenants.refresh();
   void users.saveBindings();
+  void saveBindings();
 }
 
 function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog | null> {

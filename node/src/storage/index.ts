@@ -4,7 +4,7 @@
 export { StorageError } from "../mvcc/index.ts";
 export type { BootstrapRequest } from "./data-dir/bootstrap.ts";
 export { type BootstrapAddresses, DataDir, openDataDir } from "./data-dir/data-dir.ts";
-export { KEY_USE_FILE, LOGINS_FILE, STANDBY_DIRECTORY } from "./data-dir/format.ts";
+export { BINDINGS_FILE, KEY_USE_FILE, LOGINS_FILE, STANDBY_DIRECTORY } from "./data-dir/format.ts";
 export {
   inspectDataDirectory,
   type Salvaged,

@@ -16,16 +16,21 @@ import {
 } from "./policies.ts";
 
 /** The bindings as one node knows them. */
-export interface Bindings {
+export interface KnownBindings {
+  /** The store's, as this node last saw them. */
+  readonly stored: readonly Binding[];
   /** Those of the policies that this node has loaded, until the store has them. */
   readonly unsaved: readonly Binding[];
+}
+
+export interface Bindings extends KnownBindings {
   /** What the store should have in place of its bindings. Null if they're current. */
   readonly wanted: readonly Binding[] | null;
   /** Those whose rule is gone, as policies without grants. */
   readonly lost: readonly CompiledPolicy[];
 }
 
-export const noBindings: Bindings = { unsaved: [], wanted: null, lost: [] };
+export const noBindings: Bindings = { stored: [], unsaved: [], wanted: null, lost: [] };
 
 /** A user's password and its certificate have the same roles, so a namespace confines both. */
 export const LOGIN_ISSUERS: readonly string[] = [CERTIFICATE_ISSUER, USER_ISSUER];
@@ -68,17 +73,21 @@ function toPolicy({ source, match, namespace }: Binding): CompiledPolicy {
   return compilePolicy({ name: source, match: JSON.parse(match), namespace, grants: [] });
 }
 
-/** Returns a node's bindings after a change of its policies or of the stored bindings. */
+/**
+ * Returns a node's bindings after a change of its policies or of the stored bindings.
+ * @param stored undefined while the node can't read them
+ */
 export function followBindings(
-  before: Bindings,
+  before: KnownBindings,
   policies: PolicySet,
-  stored: readonly Binding[],
+  stored: readonly Binding[] = before.stored,
 ): Bindings {
   const all = merge([...stored, ...before.unsaved], policies);
   const storedIds = new Set(stored.map(idOf));
   const liveRules = new Set(bindingsOf(policies).map(ruleOf));
   const unsaved = all.filter((one) => !storedIds.has(idOf(one)));
   return {
+    stored,
     unsaved,
     wanted: unsaved.length === 0 && all.length === stored.length ? null : all,
     lost: all.filter((one) => !liveRules.has(ruleOf(one))).map(toPolicy),

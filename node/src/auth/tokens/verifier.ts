@@ -10,7 +10,13 @@ import {
 } from "@kvcluster/protocol";
 import type { ClientCertificate, Identity } from "../../service/index.ts";
 import { type AuthFailure, reject } from "../failures.ts";
-import { type Bindings, followBindings, LOGIN_ISSUERS, noBindings } from "../policies/bindings.ts";
+import {
+  type Bindings,
+  followBindings,
+  type KnownBindings,
+  LOGIN_ISSUERS,
+  noBindings,
+} from "../policies/bindings.ts";
 import type { KeyGrant } from "../policies/grants.ts";
 import { type Confinement, confine } from "../policies/namespaces.ts";
 import {
@@ -78,8 +84,11 @@ export interface Verifier {
   identify(certificate: ClientCertificate, nowMs: number): VerifiedIdentity | AuthFailure;
   /** Rechecks a logged-in user against the current policies, and renews even an expired token. */
   resume(identity: VerifiedIdentity, nowMs: number): VerifiedIdentity | AuthFailure;
-  /** Replaces the rules, and drops all cached tokens that were verified under the old ones. */
-  setRules(rules: AuthRules): void;
+  /**
+   * Replaces the rules, and drops all cached tokens that were verified under the old ones.
+   * @param known the bindings from before a restart. Default: those of the old rules.
+   */
+  setRules(rules: AuthRules, known?: KnownBindings): void;
   readonly rules: AuthRules;
   readonly renewals: Renewals;
   /** Drops old cache entries. Call it every `RECENT_HEADERS_MS`, even while the node is idle. */
@@ -262,8 +271,8 @@ function use(
   return identity;
 }
 
-function withBindings(rules: AuthRules, before: Bindings = noBindings): AuthRules {
-  const stored = rules.users?.records?.bindings ?? [];
+function withBindings(rules: AuthRules, before: KnownBindings = noBindings): AuthRules {
+  const stored = rules.users && (rules.users.records?.bindings ?? []);
   return { ...rules, bindings: followBindings(before, rules.policies, stored) };
 }
 
@@ -327,8 +336,8 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
     get rules() {
       return rules;
     },
-    setRules: (next) => {
-      rules = withBindings(next, rules.bindings);
+    setRules: (next, known) => {
+      rules = withBindings(next, known ?? rules.bindings);
       memory.forgetAll();
       resumed = new WeakMap();
       certified = new WeakMap();

@@ -94,6 +94,11 @@ export class UserSync {
     return this.#hasBeenValid;
   }
 
+  /** Whether the stored users can't be decrypted or decoded. */
+  get isUnreadable(): boolean {
+    return this.#isUnreadable;
+  }
+
   /** Whether other nodes reach shard 0 and this one doesn't, so that it may miss changes. */
   get isCutOff(): boolean {
     const topology = this.#options.shards?.current()?.topology;

@@ -12,6 +12,9 @@ export const KEY_USE_FILE = "keys-in-use";
 /** The file that lists the login tokens that are in use. Written by auth/. */
 export const LOGINS_FILE = "logins";
 
+/** The namespaces' bindings. Written by auth/. Release 0.1.0 rejects new names at the top level. */
+export const BINDINGS_FILE: string = `${MEMBER_DIRECTORY}/bindings`;
+
 /** The directory where a standby rebuilds the state from backups. It doesn't count as a member. */
 export const STANDBY_DIRECTORY = "standby";
 
