@@ -5676,8 +5676,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -5763,6 +5764,9 @@ paths:
                 balance:
                   type: boolean
                   description: Enables the balancer (default). If false, ranges move only on request or for a drain
+                clearLosses:
+                  type: boolean
+                  description: If true, empties the list of the latest recovery's `losses`
                 retainMs:
                   type: integer
                   minimum: 0
@@ -6214,8 +6218,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -6788,8 +6793,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -7291,8 +7297,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -7770,8 +7777,9 @@ paths:
                             - someKeys
                             - allKeys
                           description: "`recentWrites`: the range was set back to an older copy, which may lack the latest
-                            writes. `someKeys`: only a move's partial copy was left, so keys may be
-                            missing or outdated. `allKeys`: the range was emptied"
+                            writes, including its part of a transaction whose other parts remain.
+                            `someKeys`: only a move's partial copy was left, so keys may be missing
+                            or outdated. `allKeys`: the range was emptied"
                     description: The ranges that the latest recovery of shards has affected, in key order
                   hotspots:
                     type: array
@@ -7951,6 +7959,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -8281,6 +8292,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -8611,6 +8625,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -8941,6 +8958,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`
@@ -9278,6 +9298,9 @@ paths:
                           minimum: 0
                         clusterId:
                           type: string
+                        isUnreachable:
+                          type: boolean
+                          description: True if the shard's leader didn't respond. Only `problems` then describes its backups
                         isEnabled:
                           type: boolean
                           description: Whether the leader has the setting `backup.url`

@@ -214,6 +214,10 @@ spec:
                       - name
                       - claimUid
                       - state
+                histories:
+                  type: string
+                  description: Set if the members held two histories when they stopped.
+                  maxLength: 8192
                 source:
                   type: string
                   description: The most advanced member.

@@ -11,6 +11,13 @@ test("the advice for a rolled-back shard is to recover it, because its nodes alr
   assert.match(finding?.remedy ?? "", /recover the shard/);
 });
 
+test("the losses of a recovery are a warning that names their ranges", () => {
+  const losses = [{ start: { key: "a" }, end: null, lost: "recentWrites" }] as const;
+  const [finding] = findShardProblems({ ...shardsOf({}), losses });
+  assert.equal(finding?.severity, "warning");
+  assert.equal(finding.impact, '"a" to end may have lost its latest writes.');
+});
+
 test("keys without a shard, or with two, are reported", () => {
   const status = { ...shardsOf({}), move: null };
   const [range = assert.fail()] = status.ranges;

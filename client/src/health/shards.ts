@@ -1,5 +1,11 @@
 /** Health rules for a sharded store, and descriptions of its ranges and moves. */
-import type { JsonKey, KeyBounds, MoveStatus, ShardsResponse } from "@kvcluster/protocol";
+import type {
+  JsonKey,
+  KeyBounds,
+  MoveStatus,
+  RangeLoss,
+  ShardsResponse,
+} from "@kvcluster/protocol";
 import { formatBytes } from "./bytes.ts";
 import type { Finding } from "./finding.ts";
 
@@ -34,6 +40,29 @@ export function copiedShare({ phase, copiedBytes, totalBytes }: MoveStatus): num
 
 export function describeHotspot({ key, shard }: ShardsResponse["hotspots"][number]): string {
   return `The key ${quote(key)} overloads shard ${shard}`;
+}
+
+const LOSSES = {
+  recentWrites: "may have lost its latest writes",
+  someKeys: "has only a partial copy of its keys",
+  allKeys: "has lost all its keys",
+} as const;
+
+export function describeLoss(loss: RangeLoss): string {
+  return `${describeRange(loss)} ${LOSSES[loss.lost]}`;
+}
+
+function findLosses(losses: readonly RangeLoss[]): readonly Finding[] {
+  if (losses.length === 0) return [];
+  return [
+    {
+      severity: "warning",
+      message: "A recovery may have lost writes, and kept only a part of some transactions",
+      impact: `${losses.map(describeLoss).join("; ")}.`,
+      remedy: "Check these keys against those that are written with them. Then clear this list.",
+      command: "kv shards clear-losses",
+    },
+  ];
 }
 
 /** Checks that each key has one owner. Ranges can be compared only while all are known and at rest. */
@@ -83,5 +112,5 @@ export function findShardProblems(status: ShardsResponse): readonly Finding[] {
       runbook: "KVClusterHotKey",
     }),
   );
-  return [...outages, ...findOwnerProblems(status), ...imbalances];
+  return [...outages, ...findOwnerProblems(status), ...findLosses(status.losses), ...imbalances];
 }

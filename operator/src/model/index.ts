@@ -72,6 +72,7 @@ export {
   memberAddresses,
   NODE_CONTAINER,
   OPERATOR_NAME,
+  ORIGIN_ANNOTATION,
   ordinalOf,
   PLAN_ANNOTATION,
   POD_SELECTOR,
@@ -92,6 +93,7 @@ export {
   shardName,
   TLS_VOLUME,
   userSecretName,
+  veleroLabels,
 } from "./names.ts";
 export type {
   Capabilities,
@@ -133,6 +135,7 @@ export type {
 } from "./plan/action.ts";
 export { planChildren } from "./plan/children/children.ts";
 export { namedConfigMaps } from "./plan/children/named-config-maps.ts";
+export { hasNewEvidence } from "./plan/facts/volumes.ts";
 export { plan } from "./plan/plan.ts";
 export { currentGeneration } from "./plan/recovery/volume-generation.ts";
 export { renewalWants } from "./plan/secrets/certificates.ts";

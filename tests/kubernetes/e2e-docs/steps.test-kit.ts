@@ -13,6 +13,7 @@ import { API, describeStatus } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import { Application } from "./application.test-kit.ts";
 import { archiveToVersionedBucket, deleteArchive } from "./bucket-steps.test-kit.ts";
+import { restoreObjects, rollBackMajority } from "./snapshot-steps.test-kit.ts";
 import type { Terminal } from "./terminal.test-kit.ts";
 import type { Workspace } from "./workspace.test-kit.ts";
 
@@ -262,6 +263,8 @@ export const steps: Readonly<Record<string, Step>> = {
   settle,
   "await-degraded": awaitDegraded,
   "lose-volumes": loseVolumes,
+  "roll-back-majority": rollBackMajority,
+  "restore-objects": restoreObjects,
   "create-empty-claims": createEmptyClaims,
   "create-storage-class": createStorageClass,
   "run-backup-job": runBackupJob,

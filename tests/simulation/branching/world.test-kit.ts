@@ -24,6 +24,7 @@ export const PROPERTIES = {
   replaced: "a replaced primary stays read-only",
   oneStandby: "a history has one promoted standby",
   newest: "a recovery has every archived write",
+  complete: "a restore has every archived write, or names what it drops",
   noBranch: "a cluster without copies never branches or stops",
   catchesUp: "every store gets archived in the end",
 } as const;
@@ -33,6 +34,7 @@ export const ORDINARY_EVENTS = [
   "leader crash",
   "restart",
   "partition",
+  "shard outage",
   "bucket fault",
   "canceled demotion",
 ] as const;

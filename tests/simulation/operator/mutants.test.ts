@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Action, type Observed, plan } from "../../../operator/src/model/index.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
+import { walk } from "./rollbacks.test-kit.ts";
 import { run, Stage, type Step } from "./scenario.test-kit.ts";
 
 const install: Step = (world) => world.create();
@@ -68,4 +69,20 @@ test("the simulation detects a buggy operator that removes a member while the Se
   };
   const shrink: Step = (world) => world.editSpec({ replicas: 1 });
   await assert.rejects(run([install, shrink], { plan: hasty }), /while the Service sends clients/);
+});
+
+test("the simulation detects a buggy operator that takes every volume for a copy of the leader's", async () => {
+  const credulous: Planner = (observed, defaults) => {
+    const { cluster, claims, pods } = observed;
+    const volumes = claims.map(({ uid: claimUid, ordinal }) => {
+      const podUid = pods.find((pod) => pod.ordinal === ordinal)?.uid ?? "";
+      return { claimUid, podUid, state: "Member" } as const;
+    });
+    const status = { ...cluster.status, history: { index: 0, term: 0, volumes } };
+    const planned = plan({ ...observed, cluster: { ...cluster, status } }, defaults);
+    return { ...planned, status: { ...planned.status, history: status.history } };
+  };
+  await assert.rejects(async () => {
+    for (let seed = 1; seed <= 100; seed += 1) await walk(seed, { plan: credulous });
+  }, /had the last copy of an acknowledged write/);
 });

@@ -6,7 +6,6 @@
  * that a new volume can't fix don't count: a pod that crashes, can't be scheduled or lacks a
  * Secret, a wrong image, or a learner that is catching up.
  */
-import { isFromOtherCluster } from "../../api/saved-status.ts";
 import type { MissingStatus } from "../../api/types.ts";
 import { ordinalOf } from "../../names.ts";
 import { compareQuantities } from "../../quantity.ts";
@@ -22,6 +21,7 @@ import { type Facts, isWanted, leaderOf, quorumOf } from "./facts.ts";
 import type { Instance } from "./instances.ts";
 import type { MemberFact } from "./members.ts";
 import { hasFormerClass } from "./storage-move.ts";
+import { whyClaimIsKept } from "./volumes.ts";
 
 export interface Loss {
   readonly why: string;
@@ -49,6 +49,8 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   }
   const risk = whyDataIsAtRisk(instance);
   if (risk !== null) return { why: risk, data: "atRisk" };
+  if (instance.state === "rolledBack" && whyClaimIsKept(facts.volumes, instance) === null)
+    return { why: "it was rolled back, and has accepted no write since", data: "gone" };
   // A member in contact with the leader isn't lost, even if the operator can't reach it.
   const why = isHeard ? null : whyUnreachable(facts, instance);
   return why === null
@@ -83,12 +85,6 @@ export function whyDataIsAtRisk({ claim }: Instance): string | null {
   return claim?.isDeleting === true
     ? `volume claim ${claim.name} was deleted, and its data exists only as long as the pod`
     : null;
-}
-
-/** The ID of the earlier cluster that left this bound claim behind. Null if there is none. */
-export function foreignClusterOf({ cluster }: Facts, { claim }: Instance): string | null {
-  if (claim?.savedStatus === undefined || claim.phase === "Pending") return null;
-  return isFromOtherCluster(claim.savedStatus, cluster) ? claim.savedStatus.clusterId : null;
 }
 
 /** Why a node is cut off from its volume or machine, so that it needs replacing. Null if not. */

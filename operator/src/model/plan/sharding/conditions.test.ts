@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { makeCluster } from "../../../../testing/model/plan.ts";
 import { findShardProblems, findShardProgress, findStoreAvailable } from "./conditions.ts";
 import type { ShardingFacts } from "./facts.ts";
 
@@ -17,7 +18,10 @@ test("until the shard map is known, no condition advises deleting volume claims,
     transient: [],
     orphans: [],
   };
-  const reports = JSON.stringify([findShardProgress(sharding, 3), findShardProblems(sharding)]);
+  const reports = JSON.stringify([
+    findShardProgress(sharding, 3),
+    findShardProblems(makeCluster(), sharding),
+  ]);
   assert.match(reports, /confirm the shard map/);
   assert.doesNotMatch(reports, /delete/);
 });
