@@ -21,6 +21,7 @@ scenario("a copy uses neither the original's archive nor its members", async (ar
     name: "store-1",
     clientAddress: "http://store-1:5000",
     incarnation: "1".repeat(32),
+    featureVersionSupported: (await site.client.status()).featureVersionSupported,
   });
   await eventually("the copy doesn't connect", () => {
     return site.node.log().includes("store-1.store-peers.shop.svc is in another namespace");

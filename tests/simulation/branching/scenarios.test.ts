@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { segmentName } from "../../../node/src/archive/names.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
+import { PREFIXES } from "./client-record.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 import { Sites } from "./sites.test-kit.ts";
 import { type BranchingScenario, NO_CIPHER, World } from "./world.test-kit.ts";
