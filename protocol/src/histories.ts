@@ -14,7 +14,16 @@ export function areContradictory(one: ClusterStatus, other: ClusterStatus): bool
   if (one === other || one.clusterId !== other.clusterId) return false;
   const [first, second] = [one.node.lineage, other.node.lineage];
   if (first !== undefined && second !== undefined && findFork(first, second) !== null) return true;
+  if (hasFollowed(one, other) || hasFollowed(other, one)) return false;
   return leadsWithout(one, other) || leadsWithout(other, one);
+}
+
+/** Whether a node has committed entries of a leader's term. Then that leader is at most outdated. */
+function hasFollowed({ node }: ClusterStatus, { node: leader }: ClusterStatus): boolean {
+  const epoch = leader.lineage?.epochs.find(({ term }) => term === leader.term);
+  return (
+    leader.role === "leader" && node.lineage?.epochs.some(({ id }) => id === epoch?.id) === true
+  );
 }
 
 /** Whether a leader's log never added a node. This needs no lineage, which 0.1.0 doesn't report. */

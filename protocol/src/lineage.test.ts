@@ -65,3 +65,20 @@ test("lineages without their oldest epochs prove nothing false, and agree on who
     assert.notEqual(findFork(other, one)?.rolledBack, fork.rolledBack);
   }
 });
+
+test("a reverted log that lacks the record of its older epochs is still the one to blame", () => {
+  const snapshot = continued([]);
+  const original = [...snapshot, ...snapshot.slice(-1)];
+  const reverted = lineageOf(continued(snapshot), new Set(snapshot).size);
+  const fork = { index: original.length, rolledBack: "second" };
+  assert.deepEqual(findFork(lineageOf(original), reverted), fork);
+});
+
+test("a log that was reverted to before the original's oldest known epoch is the one to blame", () => {
+  const snapshot = continued([]);
+  const forgotten = continued(snapshot);
+  const original = lineageOf(continued(forgotten), new Set(forgotten).size);
+  const reverted = { ...lineageOf(continued(snapshot).slice(0, snapshot.length + 1)), index: 99 };
+  const fork = { index: snapshot.length + 1, rolledBack: "second" };
+  assert.deepEqual(findFork(original, reverted), fork);
+});

@@ -63,10 +63,22 @@ function excludes(own: Lineage, index: number, term: number): boolean {
   return oldest === undefined ? term > own.term : term >= oldest.term;
 }
 
-/** Returns the first epoch of `own` after the last one that both lineages share. */
+/** Returns the first epoch of `own` after the last one that both logs share. */
 function firstOwnEpoch(own: Lineage, other: Lineage): Epoch | undefined {
   const shared = new Set(other.epochs.map(({ id }) => id));
-  return own.epochs[own.epochs.findLastIndex(({ id }) => shared.has(id)) + 1];
+  const [oldest] = other.epochs;
+  // The other lineage may lack its older epochs. Those that fit before it don't speak against `own`.
+  const isShared = (epoch: Epoch): boolean =>
+    shared.has(epoch.id) || (oldest !== undefined && precedes(epoch, oldest));
+  return own.epochs[own.epochs.findLastIndex(isShared) + 1];
+}
+
+function precedes(one: Epoch, other: Epoch): boolean {
+  return (
+    one.term < other.term &&
+    one.firstIndex < other.firstIndex &&
+    one.startedAtMs < other.startedAtMs
+  );
 }
 
 /** Sorts the epoch that followed a rollback first: it starts at a lower index, or else later. */
