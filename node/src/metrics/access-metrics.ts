@@ -22,6 +22,8 @@ const phases: readonly NodePhase[] = [
   "draining",
   "removed",
   "corrupt",
+  "incompatible",
+  "rolledBack",
 ];
 
 /** Returns one sample for each kind of auth file. */
