@@ -2901,6 +2901,9 @@ components:
         detached:
           type: boolean
           description: Set if the node works, and isn't ready only because its shard isn't part of a store
+        missesShards:
+          type: boolean
+          description: Set if another member reaches more shards, so that this node wouldn't stay the leader
         reasons:
           type: array
           items:

@@ -186,6 +186,9 @@ export const readinessSchema = jsonObject(
     detached: Type.Optional(
       flag("Set if the node works, and isn't ready only because its shard isn't part of a store"),
     ),
+    missesShards: Type.Optional(
+      flag("Set if another member reaches more shards, so that this node wouldn't stay the leader"),
+    ),
     reasons: Type.Array(Type.String(), { description: "Why the node isn't ready. Empty if it is" }),
     checks,
   },

@@ -84,7 +84,6 @@ test("a leader continues an archive that is a prefix of its log", () => {
 
 test("a cluster that starts without the archived log stops, and one that a copy joins later branches", () => {
   for (const tail of [
-    { lastSegment: segmentOf(1, 11) },
     { lastSegment: { ...segmentOf(11, 12), writer: "2.y" } },
     { markers: [claim("2.y")] },
     { lastIndex: 21 },
@@ -93,6 +92,11 @@ test("a cluster that starts without the archived log stops, and one that a copy 
     const running = decideLeader(tail, { hasMatched: true });
     assert.partialDeepStrictEqual(running, { type: "branch", firstRevision: CLOCK });
   }
+});
+
+test("a cluster that lacks archived entries of its own former leader stops, even if a member kept running", () => {
+  for (const hasMatched of [false, true])
+    assert.equal(decideLeader({ lastSegment: segmentOf(1, 11) }, { hasMatched }).type, "stop");
 });
 
 test("an outdated copy of a demoted or replaced primary becomes read-only, and starts no new history in the archive", () => {

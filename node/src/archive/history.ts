@@ -15,7 +15,7 @@ import {
   type StoreName,
   TIMELINE_ACTIVE_MS,
 } from "@kvcluster/protocol";
-import type { ArchiveState, Timeline } from "../kv/index.ts";
+import { type ArchiveState, type Timeline, WRITERS_MAX } from "../kv/index.ts";
 import type { Catalog } from "./catalog.ts";
 import { fencesOf } from "./markers.ts";
 import { directoryOf, type Marker, type Segment, termOfWriter } from "./names.ts";
@@ -62,7 +62,7 @@ export interface LeaderPosition {
   readonly appliedIndex: number;
   readonly revision: number;
   readonly isDemoted: boolean;
-  /** Whether this process has found the archive to be its own before, so that it has lost nothing. */
+  /** Whether this process, or a leader that it followed, has found the archive to be its own. */
   readonly hasMatched: boolean;
   readonly nowMs: number;
 }
@@ -193,7 +193,10 @@ function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
   if (archive.isReplaced) throw takenOver("this cluster's timeline", `Also, ${reason}`);
   if ((lastSegment?.demotedAt ?? 0) > 0)
     return demoteUntilForced(position, `${reason}, and it ends with a demotion`);
-  if (!position.hasMatched) return { type: "stop", reason };
+  // A copy uploads under its own writer ID, so it can't explain more entries from a former leader.
+  const end = archive.writers.find(({ id }) => id === lastSegment?.writer)?.end ?? Infinity;
+  const hasLostEntries = !position.hasMatched || (lastSegment?.last ?? 0) > end;
+  if (hasLostEntries) return { type: "stop", reason };
   const seen = [...firsts, revision, lastSegment?.revision ?? 0];
   return { type: "branch", firstRevision: revisionAbove(seen, nowMs), reason };
 }
@@ -206,7 +209,7 @@ function demoteUntilForced({ isDemoted }: LeaderPosition, why: string): LeaderDe
 
 /**
  * Returns why the archive isn't a prefix of the cluster's log, or null if it is. A leader commits
- * its writer ID before using it in a name, so the state knows every writer of its own history.
+ * its writer ID before using it in a name, so the state knows the latest writers of its own history.
  */
 function findDivergence(
   { markers, lastSegment, lastIndex }: Tail,
@@ -218,7 +221,11 @@ function findDivergence(
     ({ type, id }) =>
       (type === "claimed" || type === "confirmed") && termOfWriter(id) >= oldestTerm && !find(id),
   );
-  const writer = lastSegment && find(lastSegment.writer);
+  // Leaders that couldn't upload may have displaced the last one that did. Each checked the archive.
+  const isForgotten = (id: string) =>
+    writers.length === WRITERS_MAX && termOfWriter(id) < oldestTerm;
+  const writer =
+    lastSegment && (isForgotten(lastSegment.writer) ? writers[0] : find(lastSegment.writer));
   const isOwn = !lastSegment || (writer && lastSegment.last <= (writer.end ?? appliedIndex));
   if (isOwn && !hasRival && lastIndex <= appliedIndex) return null;
   return "the archive has another history, so this cluster's disks were rolled back or cloned";

@@ -14,7 +14,7 @@ import {
 } from "./types.ts";
 
 /** Number of past leaders remembered, to tell this cluster's uploads from another cluster's. */
-const WRITERS_MAX = 16;
+export const WRITERS_MAX = 16;
 
 export const TIMELINE_ORIGINS: readonly TimelineOrigin[] = [
   "blank",

@@ -23,7 +23,13 @@ export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";
 export { COMPARED_KEYS_MAX, comparedKeysOf, holdsFor, satisfies } from "./apply/transaction.ts";
 export { USERS_SEALING_NAME } from "./apply/users.ts";
-export { archiveStateFormat, changesData, settingsAfterTerm, TIMELINE_ORIGINS } from "./archive.ts";
+export {
+  archiveStateFormat,
+  changesData,
+  settingsAfterTerm,
+  TIMELINE_ORIGINS,
+  WRITERS_MAX,
+} from "./archive.ts";
 export { FEATURE_VERSION, FIRST_SETTINGS, isSameKey, settingsAfter } from "./cluster-settings.ts";
 export {
   commandBytes,

@@ -531,6 +531,6 @@ export interface OtherShards {
   members(): readonly MemberAnnouncement[];
   /** Reports whether other shards may have values encrypted with this node's older keys. */
   needOlderKeys(): boolean;
-  /** Names the followers in this shard that reach more of the store than this node does. */
+  /** Names the members in this shard that reach more of the store than this node does. */
   betterConnected(): readonly string[];
 }

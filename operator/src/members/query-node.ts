@@ -53,6 +53,7 @@ export async function queryNode(
     phase: readiness.phase,
     isReady: readiness.ready || readiness.detached === true,
     ...(readiness.detached === true ? { isDetached: true } : {}),
+    ...(readiness.missesShards === true ? { missesShards: true } : {}),
     ...(shards === null ? {} : { shards }),
     ...(backup === null ? {} : { backup }),
     ...(users === null ? {} : { users }),

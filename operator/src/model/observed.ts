@@ -242,6 +242,8 @@ export type NodeView =
       readonly isReady: boolean;
       /** Whether the node is unready only because its shard isn't part of the sharded store. */
       readonly isDetached?: boolean;
+      /** Whether another member reaches more shards. As the leader, the node would hand over. */
+      readonly missesShards?: boolean;
       /** The response to `GET /v1/shards`. Only the nodes of shard 0 are queried. */
       readonly shards?: ShardsResponse;
       /** The response to `GET /v1/backup`. Only the leader of shard 0 is queried for it. */

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { posix } from "node:path";
 import { test } from "node:test";
-import { segmentName } from "../../../node/src/archive/names.ts";
+import { createId, markerPath, segmentName } from "../../../node/src/archive/names.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
+import { PREFIXES } from "./client-record.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 import { Sites } from "./sites.test-kit.ts";
 import { type BranchingScenario, NO_CIPHER, World } from "./world.test-kit.ts";
@@ -172,4 +173,54 @@ test("a restore from a store that keeps writing waits until all shards have arch
     assert.equal(findLoss(store), null);
     for (const { ranges } of listed.shards)
       assert.ok((store.periods.at(-1)?.to.revision ?? 0) >= (ranges.at(-1)?.revision ?? 0));
+  }));
+
+test("a store doesn't take its archive for another history after many restarts that uploaded nothing", () =>
+  play({ shards: 1 }, async (stage) => {
+    const { world, sites, first } = stage;
+    const connect = first.bucket.connect.bind(first.bucket);
+    const put = () => Promise.reject(new system.archive.ArchiveError("AccessDenied", "read-only"));
+    first.bucket.connect = (client) => ({ ...connect(client), put });
+    for (let restarts = 0; restarts < 20; restarts += 1) {
+      runOnly(first, 0);
+      await write(stage, first, 0);
+      await world.sleep(200_000);
+    }
+    first.bucket.connect = connect;
+    runOnly(first, 0);
+    await uploaded(stage, first, 0);
+    await sites.require(first, "all writes", async () => (await restoreLatest(stage)) === "");
+  }));
+
+test("a copy's claim doesn't stop a running store whose leader changes before it has seen that claim", () =>
+  play({ shards: 1, votersWanted: 3 }, async ({ world, sites, first }) => {
+    const followers = () =>
+      first.nodes.filter((one) => one.replica.status().raft.role === "follower");
+    await sites.require(first, "the voters", () => followers().length === 2);
+    await world.sleep(1_000_000);
+    const leader = first.leader(0) ?? assert.fail();
+    const { directory } = leader.archiver.report() ?? assert.fail();
+    first.crash([leader]);
+    first.isCopied = true;
+    const claim = { type: "claimed", timeMs: 1, id: createId(9, () => 0.5), index: 0 } as const;
+    await world.contents.put(markerPath(directory, claim), new Uint8Array(0));
+    await sites.require(first, "a decision", () => first.hasStopped || first.timelines.length > 1);
+    assert.equal(first.hasStopped, false);
+  }));
+
+test("a follower that loses its link to another shard's leader knows that it shouldn't lead", () =>
+  play({ shards: 2, votersWanted: 3 }, async ({ world, sites, first }) => {
+    const followers = () =>
+      first.nodes.filter((one) => one.replica.status().raft.role === "follower");
+    await sites.require(first, "the voters", () => followers().length === 4);
+    const { host } = followers().find(({ volume }) => volume.shard === 1)?.volume ?? assert.fail();
+    const home = first.leader(0)?.volume.host ?? assert.fail();
+    first.network.block(host, home);
+    first.network.block(home, host);
+    await world.sleep(8_000_000);
+    const worse = first.nodes.filter(({ shards }) => shards?.betterConnected().length !== 0);
+    assert.deepEqual(
+      worse.map(({ volume }) => volume.host),
+      [host],
+    );
   }));

@@ -58,7 +58,7 @@ export const rollbackBugs: readonly Mutant[] = [
   {
     bug: "a rolled-back cluster begins a new timeline instead of stopping",
     seenIn,
-    edits: [{ file: "archive/history.ts", find: "(!position.hasMatched)", replace: "(false)" }],
+    edits: [{ file: "archive/history.ts", find: "(hasLostEntries)", replace: "(false)" }],
     caughtBy: violates({ incident: "shard", votersWanted: 1, isArchived: true }, "archived"),
   },
   {

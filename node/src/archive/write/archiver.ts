@@ -5,7 +5,7 @@
 import type { RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
 import { type ArchiveState, type ClusterSettings, isSharded } from "../../kv/index.ts";
 import { Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
-import { createId, directoryOf } from "../names.ts";
+import { createId, directoryOf, termOfWriter } from "../names.ts";
 import { Leadership, POLL_MS } from "./leadership.ts";
 import { keysNeeded } from "./needed-keys.ts";
 import { NOT_ARCHIVING, type StorePoint } from "./reports.ts";
@@ -202,6 +202,10 @@ export class Archiver {
     const { archive } = state.settings;
     const { term, timeline } = this.#leadership ?? {};
     const isHolding = this.hold.isHolding();
+    // A leader commits its writer ID only after it has compared the cluster with the archive.
+    const writer = archive?.clusterId === clusterId ? archive.writers.at(-1) : undefined;
+    if (writer && raft.leader !== null && termOfWriter(writer.id) === raft.term)
+      this.#memory.hasMatched = true;
     if (
       this.#leadership &&
       !(isLeader && term === raft.term && timeline === archive?.timeline.id)

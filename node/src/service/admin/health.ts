@@ -25,12 +25,13 @@ interface Finding {
   readonly checks: readonly HealthCheck[];
 }
 
-/** What keeps a node with a working replica from being ready. */
+/** What keeps a node with a working replica from being ready, or from leading. */
 interface Obstacles {
   readonly isDetached: boolean;
   /** Whether other nodes reach shard 0, and this one doesn't. */
   readonly isCutOff: boolean;
   readonly lacksLogins: boolean;
+  readonly missesShards: boolean;
 }
 
 function check(name: string, ok: boolean, detail: string): HealthCheck {
@@ -52,7 +53,7 @@ function findStartup(node: AdminPort): Finding {
 }
 
 function findReadiness(node: AdminPort, obstacles: Obstacles): Finding {
-  const { isDetached, isCutOff, lacksLogins } = obstacles;
+  const { isDetached, isCutOff, lacksLogins, missesShards } = obstacles;
   const phase = node.phase();
   const status = node.replica()?.status() ?? null;
   const leader =
@@ -83,6 +84,7 @@ function findReadiness(node: AdminPort, obstacles: Obstacles): Finding {
     phase,
     leader: leader === null ? null : { name: leader.name, clientAddress: leader.clientAddress },
     ...(works && isDetached ? { detached: true } : {}),
+    ...(missesShards && { missesShards }),
     reasons: [
       ...sharding,
       ...learning,
@@ -126,9 +128,12 @@ export class Health {
 
   /** Runs a probe. @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
-    const { isDetached = false, isCutOff = false } = this.#shards?.current()?.topology ?? {};
+    const topology = this.#shards?.current()?.topology;
+    const { isDetached = false, isCutOff = false } = topology ?? {};
+    const missesShards = topology?.isSharded === true && topology.betterConnected().length > 0;
     const lacksLogins = this.#syncs.logins.isCatchingUp || this.#syncs.userSync.isLoading;
-    const { ok, body, checks } = finders[path](this.#node, { isDetached, isCutOff, lacksLogins });
+    const obstacles = { isDetached, isCutOff, lacksLogins, missesShards };
+    const { ok, body, checks } = finders[path](this.#node, obstacles);
     return {
       status: ok ? 200 : 503,
       body: JSON.stringify(verbose ? { ...body, checks } : body),

@@ -122,7 +122,7 @@ export class Topology {
   }
 
   /**
-   * Names the followers in this shard that reach more shards than this node. Shard 0 outweighs all
+   * Names the members in this shard that reach more shards than this node. Shard 0 outweighs all
    * others. All members rank alike, so leaders that hand over to these don't go in a circle.
    */
   betterConnected(): readonly string[] {
@@ -131,7 +131,9 @@ export class Topology {
       reached.reduce((sum, one) => sum + (one === own.number ? 0 : one > 0 ? 1 : shards.length), 0);
     const rank = rankOf(this.reached);
     return own.links.flatMap(({ address, report }) =>
-      report?.role === "follower" && rankOf(report.reaches) > rank ? address.name : [],
+      report !== null && report.role !== "leaderless" && rankOf(report.reaches) > rank
+        ? address.name
+        : [],
     );
   }
 

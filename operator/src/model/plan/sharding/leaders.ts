@@ -25,5 +25,6 @@ export function spreadLeader(facts: Facts, parent: KVCluster | undefined): reado
 
 function canLead({ isVoter, isCaughtUp, instance }: MemberFact): boolean {
   const node = instance?.node?.type === "responded" ? instance.node : null;
-  return isVoter && isCaughtUp && node?.isReady === true && node.alarms === undefined;
+  const isFit = node?.isReady === true && node.alarms === undefined && node.missesShards !== true;
+  return isVoter && isCaughtUp && isFit;
 }

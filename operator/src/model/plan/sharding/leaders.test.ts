@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { makeCluster } from "../../../../testing/model/plan.ts";
+import { observe } from "../../../../testing/model/scene.ts";
+import { factsOf } from "../facts/facts.ts";
+import { spreadLeader } from "./leaders.ts";
+
+test("leadership isn't spread to a member that would hand it back, because it misses a shard", () => {
+  const observed = observe({ podChanges: { 0: { nodeName: "shared" } } });
+  const parent = makeCluster({}, {
+    conditions: [{ type: "Progressing", reason: "AsSpecified" }],
+    sharding: { shards: [{ leaderNode: "shared" }] },
+  } as never);
+  const nodes = observed.nodes.map((node, at) => ({ ...node, missesShards: at === 1 }));
+  const actions = spreadLeader(factsOf({ ...observed, nodes }), parent);
+  assert.partialDeepStrictEqual(actions, [{ to: "demo-2" }]);
+});
