@@ -36,7 +36,7 @@ test("an operator upgrade restarts no pods of unchanged clusters", () => {
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "fd754cf870371779", disabled: "dbcf93214fe39f73" }, reported);
+  assert.deepEqual(now, { operator: "65114f086a09172f", disabled: "7f47ab345585d0fd" }, reported);
 });
 
 test("the StatefulSet starts pods in parallel, leaves restarts to the planner and retains claims", () => {
@@ -71,9 +71,11 @@ test("claims have the size and class of the spec, and no class when it names non
 test("a node learns its name and addresses from its pod", () => {
   assert.deepEqual(env({ tls: { mode: "Disabled" } }), {
     KVCLUSTER_NAME: undefined,
+    KV_POD_NAMESPACE: undefined,
     KVCLUSTER_CONFIG: "/etc/kvcluster/config/node.yaml",
-    KVCLUSTER_ADVERTISE_PEER_ADDRESS: "$(KVCLUSTER_NAME).store-peers.shop.svc:5100",
-    KVCLUSTER_ADVERTISE_CLIENT_ADDRESS: "http://$(KVCLUSTER_NAME).store-peers.shop.svc:5000",
+    KVCLUSTER_ADVERTISE_PEER_ADDRESS: "$(KVCLUSTER_NAME).store-peers.$(KV_POD_NAMESPACE).svc:5100",
+    KVCLUSTER_ADVERTISE_CLIENT_ADDRESS:
+      "http://$(KVCLUSTER_NAME).store-peers.$(KV_POD_NAMESPACE).svc:5000",
     KVCLUSTER_PEERS_TLS_CERTIFICATE_FILE: "/etc/kvcluster/peer-tls/$(KVCLUSTER_NAME).crt",
     KVCLUSTER_PEERS_TLS_KEY_FILE: "/etc/kvcluster/peer-key/tls.key",
     KVCLUSTER_PEERS_TLS_CA_FILE: "/etc/kvcluster/peer-tls/ca.crt",

@@ -96,6 +96,8 @@ export interface Facts {
   readonly formerKeys: ObservedCertificates["formerKeys"] | null;
   /** Why a pod that starts now would be rejected, hang or fail. No serving pod is stopped then. */
   readonly startErrors: readonly string[];
+  /** Whether the API server would reject a new pod. Even a stuck pod is better than none. */
+  readonly isReplacementRejected: boolean;
   /** Desired replicas of the StatefulSet. */
   readonly replicas: number;
   readonly whenDeleted: Retention;
@@ -162,6 +164,7 @@ export function factsOf(observed: Observed): Facts {
     updateRevision: revisionOf(statefulSet),
     formerKeys: observed.certificates?.formerKeys ?? null,
     startErrors: startErrors(observed).concat(observed.replacementError ?? []),
+    isReplacementRejected: observed.replacementError !== undefined,
     replicas:
       recovery === null && cluster.status?.copyOf === undefined
         ? replicasOf(observed, store, wanted)
