@@ -29,7 +29,7 @@ scenario(
 );
 
 scenario(
-  "a restore never mixes the writes of a volume and its clone, although both were backed up to one archive",
+  "an outdated clone of a volume stops, and the original's writes stay restorable",
   async (archive) => {
     const site = await archive.start();
     const { dataDir } = site.node;
@@ -42,12 +42,11 @@ scenario(
     await site.fullBackup();
     await wipe(site.node);
     renameSync(`${dataDir}.clone`, dataDir);
-    await site.restart({ backup: { checkpointMs: 3_600_000 } });
-    await Promise.all(Array.from({ length: 60 }, () => site.client.put("clone", "")));
-    await site.save("last");
-    assert.deepEqual(await archive.dump(), { clone: "", common: "", last: "" });
+    site.node.start();
+    const hasStopped = async () => (await site.cluster.responses(site.node)).phase === "rolledBack";
+    await eventually("it stops", hasStopped);
+    assert.deepEqual(await archive.dump(), { common: "", original: "" });
     assert.deepEqual(await archive.dump(common + 10), { common: "", original: "" });
-    await assert.rejects(archive.dump(common + 45), /ARCHIVE_GAP/);
     assert.deepEqual(await archive.dump(common), { common: "" });
   },
 );
