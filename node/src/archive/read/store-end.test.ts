@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { begin, SampleArchive } from "../../../testing/archive/sample-archive.ts";
 import type { Command } from "../../kv/index.ts";
-import { type EndRequest, readEnd } from "./store-end.ts";
+import { awaitEnd, type EndRequest, readEnd } from "./store-end.ts";
 import { Timelines } from "./timelines.ts";
 
 test("a shard is idle until shard 0 gives it a revision that its archive lacks", async () => {
@@ -27,4 +27,34 @@ test("a shard is idle until shard 0 gives it a revision that its archive lacks",
     const { periods } = await readEnd({ archive, target, trace }, store);
     assert.equal(periods.at(-1)?.to.revision, revision, JSON.stringify(step));
   }
+});
+
+/** Shard 0 archives a write at 100 s. Shard 1 archives an earlier one, and no more, at `uploadMs`. */
+async function droppedAfterWait(replayMs: number, uploadMs: number) {
+  const target = { type: "latest" } as const;
+  const archive = begin("a", 1).sample(1, ["s"]);
+  archive.log(11, 11, { timeMs: 99_900 }).log(12, 12, { timeMs: 100_000 });
+  const shard = new SampleArchive("s", archive.store).fulls(1).log(2, 4);
+  let nowMs = 100_000;
+  const sleep = async (ms: number): Promise<void> => {
+    nowMs += ms;
+    if (nowMs >= uploadMs) shard.log(5, 11);
+  };
+  const trace: EndRequest["trace"] = (_catalog, _target, listener) => {
+    listener(11, { type: "shard", step: { type: "reserve", shard: 1, count: 1 } } as Command);
+    listener(12, { type: "put" } as Command);
+    return sleep(replayMs);
+  };
+  const listed = await new Timelines(archive.store).select(null, target);
+  const { end } = await awaitEnd({ archive, target, trace, sleep, nowMs: () => nowMs }, listed);
+  return end?.dropped.map(({ lastRevision }) => lastRevision);
+}
+
+test("a running store's writes aren't a loss, however long the replay of shard 0 takes", async () => {
+  assert.deepEqual(await droppedAfterWait(3_600_000, 101_000), []);
+});
+
+test("a restore waits a whole upload interval, also after a short burst of writes", async () => {
+  assert.deepEqual(await droppedAfterWait(0, 160_000), []);
+  assert.deepEqual(await droppedAfterWait(0, Number.POSITIVE_INFINITY), [12]);
 });

@@ -5,7 +5,7 @@
  * shard 0's log. If that log gives it none after the end of its archive, it has missed nothing, and
  * the other shards are restored beyond that end.
  */
-import { type RestorablePeriod, type RestoreTarget, TIMELINE_ACTIVE_MS } from "@kvcluster/protocol";
+import type { RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
 import { type Command, changesData, decodeCommand, unstamped } from "../../kv/index.ts";
 import { type Catalog, lastIndexOf, listPoints } from "../catalog.ts";
 import { UNKNOWN_REVISION } from "../names.ts";
@@ -24,6 +24,8 @@ import { Timelines } from "./timelines.ts";
 const POLL_MS = 1000;
 /** The time that an upload may take, beyond the interval between two uploads. */
 const UPLOAD_MS = 5000;
+/** Covers the longest interval that a KVCluster can have, which is five minutes. */
+const WAIT_MS_MAX = 360_000;
 const NO_WRITES = { count: 0, firstRevision: 0, lastRevision: 0 };
 
 export type RevisionListener = (revision: number, command: Command) => void;
@@ -187,16 +189,27 @@ export async function readEnd(request: EndRequest, store: StoreCatalog): Promise
   return { ...extended, end: { idleSince, lacking: [...new Set(log.lacking)], dropped } };
 }
 
-/** Returns when a shard will have uploaded twice more if it runs, judging by its last uploads. */
+/**
+ * Returns by when running shards have uploaded all that came before this shard's last entry. The
+ * ends of three segments span at least one interval, but those of two can be a moment apart.
+ */
 function nextUploadsMs({ logDirectories }: Catalog): number {
-  const [before, last = before] = logDirectories.flatMap(({ points }) => points).slice(-2);
-  return before && last ? last.timeMs + 2 * (last.timeMs - before.timeMs) + UPLOAD_MS : 0;
+  const recent = logDirectories.flatMap(({ points }) => points).slice(-3);
+  const [first, last] = [recent[0], recent.at(-1)];
+  return first && last ? last.timeMs + (last.timeMs - first.timeMs) + UPLOAD_MS : 0;
+}
+
+/** Returns the revisions up to which the archive has the given shards. */
+function revisionsOf(store: StoreCatalog, numbers: readonly number[]): readonly number[] {
+  return store.shards
+    .filter((one) => numbers.includes(numberOf(store, one)))
+    .map((one) => verifiedPeriodsOf(one, store.home).at(-1)?.to.revision ?? 0);
 }
 
 /**
  * Like `readEnd`, for a store that may be running. Its shards upload at different moments, so this
  * waits until the writes that the archive has now can be restored. Later ones aren't a loss. It
- * gives up once every shard had time for two more uploads, or after three minutes.
+ * gives up only after a listing that began once every shard had time for another upload.
  */
 export async function awaitEnd(
   request: EndRequest & { nowMs(): number; sleep(ms: number): Promise<unknown> },
@@ -206,16 +219,18 @@ export async function awaitEnd(
   const goal = Math.max(0, ...(store.end?.dropped ?? []).map((one) => one.lastRevision));
   if (request.target.type !== "latest" || goal === 0 || endsInGap(store)) return store;
   const dueMs = Math.max(...listed.shards.map(nextUploadsMs));
-  const endMs = Math.min(dueMs, request.nowMs() + TIMELINE_ACTIVE_MS);
+  const endMs = Math.min(dueMs, request.nowMs() + WAIT_MS_MAX);
   const timelines = new Timelines(request.archive.store);
+  let isLate = false;
   while (store.end?.dropped.some(({ firstRevision }) => firstRevision <= goal)) {
-    if (request.nowMs() >= endMs) return store;
-    await request.sleep(POLL_MS);
+    if (isLate) return store;
+    isLate = request.nowMs() >= endMs;
+    if (!isLate) await request.sleep(POLL_MS);
     const [next, { lacking }] = [await timelines.read(listed), store.end];
-    const hasCaughtUp = (one: Catalog): boolean =>
-      !lacking.includes(numberOf(next, one)) ||
-      (verifiedPeriodsOf(one, next.home).at(-1)?.to.revision ?? 0) >= goal;
-    if (next.shards.every(hasCaughtUp)) store = await readEnd(request, next);
+    const reached = revisionsOf(next, lacking);
+    // A replay is costly, so before the last listing, it waits until it's likely to succeed.
+    const hasGrown = reached.join() !== revisionsOf(store, lacking).join();
+    if (hasGrown && (isLate || Math.min(...reached) >= goal)) store = await readEnd(request, next);
   }
   return store.end ? { ...store, end: { ...store.end, dropped: [] } } : store;
 }
