@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { segmentName } from "../../../node/src/archive/names.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
+import { PREFIXES } from "./client-record.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 import { Sites } from "./sites.test-kit.ts";
 import { type BranchingScenario, NO_CIPHER, World } from "./world.test-kit.ts";
@@ -147,6 +148,24 @@ test("a restore doesn't mix a clone's shard 0 with the original's writes on a sh
     for (let count = 0; count < 3; count += 1) await write(stage, copy, 0);
     await uploaded(stage, copy, 0);
     assert.match(await restoreLatest(stage), /writes: 1 on shard 1/);
+  }));
+
+test("a revision that a leader takes before its archiver starts isn't trusted for a shard that is down", () =>
+  play({ shards: 2 }, async (stage) => {
+    const { world, first } = stage;
+    await uploaded(stage, first, 0);
+    const { revision } = first.leader(0)?.replica.status().state ?? assert.fail();
+    runOnly(first, 0);
+    while (first.leader(0) === undefined) await world.sleep(100);
+    const home = first.leader(0) ?? assert.fail();
+    // Like a lease's end, this isn't held until the archive is checked.
+    const key = Buffer.from(PREFIXES[0]);
+    first.record.expect(PREFIXES[0], first.wallMs);
+    const put = { type: "put", key, value: key, condition: { type: "none" } } as const;
+    await home.ask(() => home.replica.propose(put, 1000));
+    assert.equal(home.archiver.report()?.limits, undefined);
+    await uploaded(stage, first, 0);
+    assert.deepEqual(Object.values(home.archiver.report()?.limits ?? {}), [revision]);
   }));
 
 test("a restore from a store that keeps writing waits until all shards have archived the earlier writes", () =>
