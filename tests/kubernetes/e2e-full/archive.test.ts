@@ -59,6 +59,9 @@ async function loseNamespace(context: TestContext, shards: number): Promise<Shar
   await site.create({ ...manifest(shards) });
   await reports(site, "Degraded", /^True RestoreFailed: pod store-plan: \w*KEY/);
   assert.deepEqual(await site.pods(), []);
+  // Under load, the shards' archives end at different writes.
+  const acceptLoss = ["annotate", "kvc", site.name, "kvcluster.io/accept-loss=true"];
+  if (shards > 1) await site.kube.kubectl(["-n", site.namespace, ...acceptLoss]);
   await bucket.giveRecoveryKey(site);
   const restored = await ShardedStore.create(stage(), manifest(shards));
   const hashes = await restored.ask<Hashes>("/hashes");
