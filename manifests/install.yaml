@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart baa85546c2b47b1e8d648232d5ac7d4d
+# chart c352ec87c7c8f264a752523f4c6bdc7c
 ---
 apiVersion: v1
 kind: Namespace
@@ -3061,9 +3061,12 @@ spec:
                       maxLength: 253
                   required:
                     - remaining
+                demoted:
+                  type: boolean
+                  description: True while the store is read-only after a demotion.
                 blocked:
                   type: array
-                  description: Operations that are blocked and may need an intervention.
+                  description: Operations that are blocked and may need an intervention. A restore adds `NeedsForce` or `NeedsAcceptLoss` if that may let it continue.
                   maxItems: 16
                   x-kubernetes-list-type: atomic
                   items:

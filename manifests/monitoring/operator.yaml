@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart baa85546c2b47b1e8d648232d5ac7d4d
+# chart c352ec87c7c8f264a752523f4c6bdc7c
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

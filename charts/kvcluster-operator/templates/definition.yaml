@@ -2762,9 +2762,12 @@ spec:
                       maxLength: 253
                   required:
                     - remaining
+                demoted:
+                  type: boolean
+                  description: True while the store is read-only after a demotion.
                 blocked:
                   type: array
-                  description: Operations that are blocked and may need an intervention.
+                  description: Operations that are blocked and may need an intervention. A restore adds `NeedsForce` or `NeedsAcceptLoss` if that may let it continue.
                   maxItems: 16
                   x-kubernetes-list-type: atomic
                   items:

@@ -72,7 +72,7 @@ test("kubectl kv promote fails for a store that was promoted earlier but has sin
 
 test("kubectl kv promote --force works after a normal promotion has failed to make the old primary read-only", async () => {
   const conditions = [{ type: "Progressing", status: "False", message: "FENCE_FAILED: denied" }];
-  const kubectl = standby({ conditions, blocked: ["RestoreBlocked"] });
+  const kubectl = standby({ conditions, blocked: ["RestoreBlocked", "NeedsForce"] });
   await kubectl.plugin(["promote", "store", "--force", "--yes", "--wait=1s"]);
   assert.match(kubectl.calls().join(), /"kvcluster.io\/promote":"Forced"/);
 });
@@ -90,4 +90,13 @@ test("kubectl kv promote without --force doesn't withdraw a forced promotion", a
   const kubectl = fakeKubectl({ "get kvclusters.kvcluster.io store": { out }, patch: {} });
   await kubectl.plugin(["promote", "store", "--wait=1s"]);
   assert.match(kubectl.calls().join(), /"kvcluster.io\/promote":"Forced"/);
+});
+
+test("a promotion that would drop archived writes needs --accept-loss, and --force isn't enough", async () => {
+  const conditions = [{ type: "Progressing", status: "False", message: "3 writes" }];
+  const kubectl = standby({ conditions, blocked: ["RestoreBlocked", "NeedsAcceptLoss"] });
+  const words = ["promote", "store", "--force", "--yes", "--wait=1s"];
+  assert.match((await kubectl.plugin(words)).err, /nothing was changed: 3 writes/);
+  await kubectl.plugin([...words, "--accept-loss"]);
+  assert.match(kubectl.calls().join(), /"kvcluster.io\/accept-loss":"true"/);
 });

@@ -14,11 +14,6 @@ const RESOURCE = "kvclusters.kvcluster.io";
 const ANNOTATION = "kvcluster.io/promote";
 const ACCEPT_LOSS = "kvcluster.io/accept-loss";
 const POLL_MS = 2_000;
-/** Matches the errors that block a planned promotion but not a forced one. */
-const PLANNED_ONLY = /FENCE_FAILED|force the promotion/;
-
-/** Matches the errors that `--accept-loss` overrides. */
-const LOSS = /ARCHIVE_INCOMPLETE|ARCHIVE_GAP: the latest/;
 
 interface PromoteFlags {
   readonly acceptLoss?: boolean;
@@ -38,6 +33,7 @@ interface Standby {
   readonly isCurrent: boolean;
   readonly isReady: boolean;
   readonly isDemoted: boolean;
+  readonly blocked: readonly string[];
   readonly progress: string | undefined;
   /** Why the operator can't continue without manual intervention. */
   readonly obstacle: string | undefined;
@@ -64,10 +60,9 @@ function decodeStandby(document: unknown): Standby {
     acceptsLoss: metadata.annotations?.[ACCEPT_LOSS] === "true",
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
-    // Look for a demotion in Degraded's message too, as its reason names only the worst problem.
-    isDemoted:
-      ["Demoted", "Replaced"].includes(degraded.reason) ||
-      /\bdemoted\b/.test(degraded.message ?? ""),
+    // Release 0.1.0's operator has only the reason, which names the worst problem.
+    isDemoted: status.demoted === true || ["Demoted", "Replaced"].includes(degraded.reason),
+    blocked,
     progress: ready.message,
     obstacle: blocked.includes("RestoreBlocked") ? progressing.message : undefined,
     stall: stalled.status === "True" ? stalled.message : undefined,
@@ -96,9 +91,10 @@ async function awaitStatus(
   }
 }
 
-function overrides(wish: Pick<Standby, "isForced" | "acceptsLoss">, obstacle: string): boolean {
+function overrides(wish: Pick<Standby, "isForced" | "acceptsLoss">, { blocked }: Standby): boolean {
   return (
-    (wish.isForced && PLANNED_ONLY.test(obstacle)) || (wish.acceptsLoss && LOSS.test(obstacle))
+    (wish.isForced && blocked.includes("NeedsForce")) ||
+    (wish.acceptsLoss && blocked.includes("NeedsAcceptLoss"))
   );
 }
 
@@ -117,7 +113,7 @@ async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Prom
   }
   if (standby.clusterId !== undefined) return;
   const wish = { isForced: flags.force === true, acceptsLoss: flags.acceptLoss === true };
-  if (standby.obstacle !== undefined && !overrides(wish, standby.obstacle)) {
+  if (standby.obstacle !== undefined && !overrides(wish, standby)) {
     throw new Error(`${name} can't be promoted, and nothing was changed: ${standby.obstacle}`);
   }
   if (flags.force === true && flags.yes !== true) {
@@ -136,7 +132,7 @@ function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
     const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
     if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
     // After a promotion is forced, ignore leftover errors that block only an unforced one.
-    if (obstacle !== undefined && !overrides(standby, obstacle)) {
+    if (obstacle !== undefined && !overrides(standby, standby)) {
       const next = "The operator continues it once that is resolved";
       throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);
     }

@@ -119,6 +119,7 @@ export interface ObservedPlanPod extends Omit<ObservedRestorePod, "outcome"> {
   readonly request: string | null;
   /** Whether the pod forces a promotion, so that it may fence the old primary at any moment. */
   readonly isForced?: boolean;
+  readonly acceptsLoss?: boolean;
   readonly outcome: PlanOutcome;
 }
 

@@ -122,7 +122,7 @@ export class SimRestore {
     if (this.#planPod === null) return null;
     const { fixed, outcome, args } = this.#planPod;
     const isForced = valueIn(args, "--promote") === "forced";
-    return { ...fixed, outcome, isForced };
+    return { ...fixed, outcome, isForced, acceptsLoss: args.includes("--accept-loss") };
   }
 
   /** Simulates planning a restore. Every call returns a different plan. */

@@ -51,6 +51,7 @@ const status = {
   replacements: ["2026-11-22T10:00:00Z"],
   replacing: ["shown-2"],
   storageMove: { remaining: ["shown-1"], extraMember: "shown-3" },
+  demoted: true,
   blocked: ["RollPaused"],
   mutated: ["StatefulSet shown (spec.replicas is 2, wanted 3)"],
   symptoms: [{ name: "PodNotReady/shown-2", since: "2026-11-22T10:00:00Z" }],

@@ -51,7 +51,8 @@ export function observePlanPod(
   const containers = recordsOf(at(pod, "spec", "containers"));
   const args = listOf(containers.find(({ name }) => name === RESTORE_CONTAINER)?.["args"]);
   const isForced = args.some((one, index) => one === "--promote" && args[index + 1] === "forced");
-  return { ...observe(cluster, pod, plannedFrom), request, isForced };
+  const acceptsLoss = args.includes("--accept-loss");
+  return { ...observe(cluster, pod, plannedFrom), request, isForced, acceptsLoss };
 }
 
 export function observeRecoveryPods(

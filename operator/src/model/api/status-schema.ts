@@ -211,9 +211,14 @@ export const statusSchema = Type.Object(
       }),
     ),
     storageMove: Type.Optional(storageMove),
+    demoted: Type.Optional(
+      Type.Boolean({ description: "True while the store is read-only after a demotion." }),
+    ),
     blocked: Type.Optional(
       list(string("Reason, as in the Event."), {
-        description: "Operations that are blocked and may need an intervention.",
+        description:
+          "Operations that are blocked and may need an intervention. A restore adds " +
+          "`NeedsForce` or `NeedsAcceptLoss` if that may let it continue.",
         max: 16,
       }),
     ),

@@ -10,7 +10,7 @@ import {
   hasLocation,
 } from "../../desired/archive/location.ts";
 import { requestOf } from "../../desired/archive/pods.ts";
-import { planPodName, restorePodName, shardName } from "../../names.ts";
+import { ACCEPT_LOSS_ANNOTATION, planPodName, restorePodName, shardName } from "../../names.ts";
 import type { Observed, ObservedPlanPod, ObservedRestorePod } from "../../observed.ts";
 import { hasSharding, isShard } from "../../store.ts";
 import { inheritedStatus } from "../facts/recreation.ts";
@@ -24,8 +24,27 @@ import { backupReportOf } from "./report.ts";
 import { timelineAdvice } from "./timeline.ts";
 
 /** Errors of the restore tool that retries can't fix until a person intervenes. */
-const LASTING_ERROR =
-  /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_INCOMPLETE|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
+const LASTING_CODE =
+  /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_INCOMPLETE|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION)$/;
+
+/** Returns the code of a pod's error, or "". The tool ends with `CODE: message`. */
+function errorCodeOf(pod: ObservedRestorePod | ObservedPlanPod | null): string {
+  if (pod === null || pod.isLeaving || !("why" in pod.outcome)) return "";
+  return /^(\w+): /.exec(pod.outcome.why)?.[1] ?? "";
+}
+
+/** Returns what may get past the plan pod's error, unless that pod was already allowed it. */
+function overrideOf(
+  pod: ObservedPlanPod | null,
+  restore: ArchiveRestore,
+): RestoreState["override"] {
+  const code = errorCodeOf(pod);
+  if (code === "FENCE_FAILED" || code === "TIMELINE_AMBIGUOUS")
+    return restore.promote === undefined || pod?.isForced ? undefined : "NeedsForce";
+  const isLatest = restore.toTime === undefined && restore.toRevision === undefined;
+  const isLoss = isLatest && (code === "ARCHIVE_INCOMPLETE" || code === "ARCHIVE_GAP");
+  return isLoss && !pod?.acceptsLoss ? "NeedsAcceptLoss" : undefined;
+}
 
 /** Returns the restore plan in the status, or null if the requested restore has changed. */
 function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
@@ -138,18 +157,23 @@ function shardStateOf(observed: Observed, restore: ArchiveRestore): RestoreState
   return { type: "running", why, work: { isFollowing: restore.follow } };
 }
 
-function planning({ cluster, planPod }: Observed, restore: ArchiveRestore): RestoreState {
+function planning({ cluster, planPod = null }: Observed, restore: ArchiveRestore): RestoreState {
   const isFollowing = restore.follow && cluster.status?.restore?.mode === "Follow";
   const task =
     restore.promote === "Planned"
       ? "is waiting for the primary's demotion (`kubectl kv demote`, or set promote: Forced)"
       : "is reading the archive";
-  const state = describePod(cluster, planPod ?? null, {
+  const state = describePod(cluster, planPod, {
     name: planPodName(cluster.metadata.name),
     task,
   });
-  const why = `${state.why}${timelineAdvice(restore, state.why)}`;
-  return { ...state, why, work: { isPlanning: !mustForgetPlan(cluster, restore), isFollowing } };
+  const override = overrideOf(planPod, restore);
+  const advice =
+    override === "NeedsAcceptLoss"
+      ? `. To accept an earlier point, annotate the KVCluster with ${ACCEPT_LOSS_ANNOTATION}=true`
+      : timelineAdvice(restore, errorCodeOf(planPod));
+  const work = { isPlanning: !mustForgetPlan(cluster, restore), isFollowing };
+  return { ...state, why: `${state.why}${advice}`, override, work };
 }
 
 function restoring(observed: Observed, { follow }: ArchiveRestore, plan: string): RestoreState {
@@ -200,7 +224,7 @@ function describePod(
       outcome.type === "failed"
         ? "fix the cause, then delete the pod to retry"
         : "it retries by itself, or at once if you delete it";
-    const type = LASTING_ERROR.test(outcome.why) ? "blocked" : "failed";
+    const type = LASTING_CODE.test(errorCodeOf(pod)) ? "blocked" : "failed";
     const restore = archiveRestoreOf(cluster);
     const key = restore && keyAdvice(cluster, restore, outcome.why);
     return { type, why: `pod ${name}: ${outcome.why}; ${key ? `${key}; ` : ""}${remedy}` };

@@ -97,6 +97,7 @@ test("the status stays small after 10,000 backups", () => {
 test("a store that was demoted to read-only is Degraded, but still Ready", () => {
   const planned = planWith(null, {}, { alarms: [{ code: "DEMOTED", message: "read-only" }] });
   assert.match(shown(planned, "Degraded"), /^True Demoted/);
+  assert.equal(planned.status.demoted, true);
   assert.match(shown(planned, "Ready"), /^True/);
 });
 
@@ -191,6 +192,26 @@ test("a restore that lacks a key names the Secret to create", () => {
     );
     const command = `kubectl -n \\S+ create secret generic ${name} --from-file=recovery-key=FILE`;
     assert.match(shown(planned, "Available"), new RegExp(command));
+  }
+});
+
+test("the status says what may get a restore past its error, judging only by the error's code", () => {
+  const promotion = { follow: true, promote: "Planned" };
+  for (const [why, more, flags, expected] of [
+    ["FENCE_FAILED: no", promotion, {}, ["NeedsForce"]],
+    ["TIMELINE_AMBIGUOUS: no", promotion, { isForced: true }, []],
+    ["ARCHIVE_INCOMPLETE: no", {}, {}, ["NeedsAcceptLoss"]],
+    ["ARCHIVE_GAP: no", promotion, {}, ["NeedsAcceptLoss"]],
+    ["ARCHIVE_GAP: no", {}, { acceptsLoss: true }, []],
+    ["ARCHIVE_GAP: no", { toRevision: 7 }, {}, []],
+    ["AccessDenied: s3://b/ARCHIVE_INCOMPLETE: no", {}, {}, []],
+  ] as const) {
+    const archive = { s3: { url: "s3://b/p" }, ...more };
+    const inputs = inputsWith({ bootstrap: { restore: { archive } }, tls: { mode: "Disabled" } });
+    const pod = { name: "p", uid: "u", intent: "", request: "", isLeaving: false, ...flags };
+    const planPod = { ...pod, outcome: { type: "retrying", why } } as const;
+    const observed = settled(inputs, { planPod, cluster: { ...inputs.cluster, status: {} } });
+    assert.deepEqual(plan(observed, defaults).status.blocked?.slice(1), expected, why);
   }
 });
 

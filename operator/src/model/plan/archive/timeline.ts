@@ -2,7 +2,7 @@
 import { type BackupStatus, describeTimeline } from "@kvcluster/protocol";
 import type { ArchiveStatus, RestoreStatus } from "../../api/types.ts";
 import type { ArchiveRestore } from "../../desired/archive/location.ts";
-import { ACCEPT_LOSS_ANNOTATION, PROMOTE_ANNOTATION } from "../../names.ts";
+import { PROMOTE_ANNOTATION } from "../../names.ts";
 import { formatTime } from "../../time.ts";
 
 /** How long a status condition keeps reporting that the backup history has forked. */
@@ -10,11 +10,10 @@ const BRANCH_SHOWN_MS = 86_400_000;
 const FIELD = "spec.bootstrap.restore.archive";
 
 /** Returns advice on which spec fields resolve a timeline error, or "" for other errors. */
-export function timelineAdvice({ follow }: ArchiveRestore, error: string): string {
-  if (/TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(error)) return `. The field is ${FIELD}.timeline`;
-  if (/ARCHIVE_INCOMPLETE|ARCHIVE_GAP: the latest/.test(error))
-    return `. To accept that loss, annotate the KVCluster with ${ACCEPT_LOSS_ANNOTATION}=true`;
-  if (!/TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(error)) return "";
+export function timelineAdvice({ follow }: ArchiveRestore, code: string): string {
+  if (["TIMELINE_AMBIGUOUS", "TIMELINE_NOT_FOUND"].includes(code))
+    return `. The field is ${FIELD}.timeline`;
+  if (!["TIMELINE_REPLACED", "TIMELINE_DEMOTED", "TIMELINE_IN_USE"].includes(code)) return "";
   return follow
     ? `. To keep following, remove ${FIELD}.promote and the annotation ${PROMOTE_ANNOTATION}`
     : `. For a standby, set ${FIELD} to {follow: true}, and for an explicit restore to {}`;

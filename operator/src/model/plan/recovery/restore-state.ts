@@ -10,6 +10,8 @@ export interface RestoreState {
    */
   readonly type: "running" | "standby" | "waiting" | "failed" | "blocked";
   readonly why: string;
+  /** What a person can allow to get past the error. `kubectl kv promote` has a flag for each. */
+  readonly override?: "NeedsForce" | "NeedsAcceptLoss" | undefined;
   /** The pods that the restore needs. Set only for a restore from an archive. */
   readonly work?: ArchiveWork;
 }

@@ -3,8 +3,9 @@
 import { statusLimits } from "../../api/status-schema.ts";
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import { selectorLabels } from "../../names.ts";
-import { backupConditions, backupStatusOf } from "../archive/status.ts";
+import { backupConditions, backupStatusOf, findDemotionProblems } from "../archive/status.ts";
 import type { ChildrenPlan } from "../children/children.ts";
+import { findAlarms } from "../facts/availability.ts";
 import { type Facts, leaderOf } from "../facts/facts.ts";
 import { lacksCopies } from "../facts/lost-quorum.ts";
 import type { MemberFact } from "../facts/members.ts";
@@ -41,7 +42,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   const leader = leaderOf(facts);
   const replacements = replacementsOf(facts);
   const replacing = replacingOf(facts);
-  const blocked = blockedOf(outcome);
+  const blocked = blockedOf(outcome).concat(facts.restore?.override ?? []);
   const mutated = mutatedOf(children);
   const readyReplicas = instances.filter(({ pod }) => pod?.isReady === true).length;
   return {
@@ -56,6 +57,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
     ...(restartedAt === undefined ? {} : { restartedAt }),
     ...(backup && { backup }),
     ...(facts.restoreStatus && { restore: facts.restoreStatus }),
+    ...(isDemoted(facts) && { demoted: true }),
     tls: facts.tls,
     ...(facts.encryption === undefined ? {} : { encryption: facts.encryption }),
     ...(version === null ? {} : { currentVersion: version }),
@@ -151,6 +153,11 @@ function storeProgress(
     return others.status === "True" && others.reason !== own.reason ? others : own;
   }
   return isDone(own) ? others : own;
+}
+
+function isDemoted(facts: Facts): boolean {
+  const hasAlarm = findAlarms(facts).some(({ reason }) => reason === "Demoted");
+  return hasAlarm || findDemotionProblems(facts).length > 0;
 }
 
 function blockedOf({ pending }: StepsOutcome): readonly string[] {
