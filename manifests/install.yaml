@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart c352ec87c7c8f264a752523f4c6bdc7c
+# chart 5a7846556ef2933e35e141726ca14cb0
 ---
 apiVersion: v1
 kind: Namespace
@@ -2647,6 +2647,11 @@ spec:
                         - phase
                         - percent
                         - summary
+                    losses:
+                      type: integer
+                      description: Number of losses of the last recovery that `kv shards` lists, until they're cleared.
+                      minimum: 0
+                      format: int64
                     unrestored:
                       type: array
                       description: Shards that are still to be restored, if the backup has them.

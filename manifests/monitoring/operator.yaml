@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart c352ec87c7c8f264a752523f4c6bdc7c
+# chart 5a7846556ef2933e35e141726ca14cb0
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

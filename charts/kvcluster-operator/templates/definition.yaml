@@ -2348,6 +2348,11 @@ spec:
                         - phase
                         - percent
                         - summary
+                    losses:
+                      type: integer
+                      description: Number of losses of the last recovery that `kv shards` lists, until they're cleared.
+                      minimum: 0
+                      format: int64
                     unrestored:
                       type: array
                       description: Shards that are still to be restored, if the backup has them.

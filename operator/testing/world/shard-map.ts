@@ -44,6 +44,7 @@ export class SimShardMap {
   isFull = false;
   /** The ID of a cluster that has lost committed writes. */
   rolledBackId: string | null = null;
+  losses: ShardsResponse["losses"] = [];
   /** Whether that cluster has also lost its joining, so that it doesn't know of the store. */
   isUnjoined = false;
   /** The IDs of the clusters that have keys, whatever a rolled-back map says. */
@@ -105,7 +106,7 @@ export class SimShardMap {
     const usage = { keys: 1, bytes: 1, requestsPerSecond: 0 };
     return {
       ...map,
-      ...{ requested: null, hotspots: [], losses: [], move: null, lastMove: null },
+      ...{ requested: null, hotspots: [], losses: this.losses, move: null, lastMove: null },
       confirmed: isSetUp && !isStale && this.#isUp(0),
       settled: entries.every(({ phase }) => phase === "active"),
       shards: entries.map(({ emptySince: _, ...entry }, number) => ({

@@ -51,8 +51,12 @@ test(
     await Promise.all([revertOne(), revertOther()]);
     await Promise.all([cluster.start(one), cluster.start(other)]);
     await write(cluster, [one, other], "after the restore");
+    const headers = { authorization: `Bearer ${cluster.token("watcher")}` };
+    const watch = await fetch(`${one.clientAddress}/v1/watch?prefix=`, { headers });
+    assert.equal(watch.status, 200);
     leader.start();
     for (const node of [one, other]) await assertStops(cluster, node);
+    assert.match(await watch.text(), /ROLLED_BACK/);
     await eventually("the intact member says why it isn't ready", async () => {
       return /rolled back/.test((await cluster.responses(leader)).reasons.join());
     });

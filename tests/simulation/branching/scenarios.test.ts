@@ -112,6 +112,7 @@ test("writes stay restorable while an idle shard is down, after a restart and be
 test("a restore names the writes that it would drop if a shard that is down hasn't archived its own", () =>
   play({ shards: 2 }, async (stage) => {
     const { first } = stage;
+    first.bucket.isFaulty = true;
     first.bucket.beginOutage(1_000_000);
     await write(stage, first, 1);
     runOnly(first, 0);
@@ -123,6 +124,7 @@ test("a restore names the writes that it would drop if a shard that is down hasn
 test("a shard that restarts while shard 0 is down uploads the writes that it has acknowledged", () =>
   play({ shards: 2 }, async (stage) => {
     const { sites, first } = stage;
+    first.bucket.isFaulty = true;
     first.bucket.beginOutage(1_000_000);
     await write(stage, first, 1);
     runOnly(first, 1);

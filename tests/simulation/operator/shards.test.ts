@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Observed, plan } from "../../../operator/src/model/index.ts";
+import { shardEvents } from "../../../operator/src/model/plan/sharding/conditions.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
 import { clusterWith } from "../../../operator/testing/model/desired.ts";
 import { makeSpec } from "../../../operator/testing/model/plan.ts";
@@ -289,6 +290,19 @@ test("a shard with a quorum is recovered only once its leader reports that it wa
   assert.equal(status?.phase, "Succeeded");
   assert.equal(stage.world.map.current.shards[1]?.clusterId, status?.clusterId);
   assert.match(condition(parent, "Available"), /^True/);
+});
+
+test("the status and an Event report a recovery's losses until they're cleared", async () => {
+  const stage = await installed(small);
+  const { parent, world } = stage;
+  const before = parent.cluster.status ?? {};
+  world.map.losses = [{ start: {}, end: null, lost: "recentWrites" }];
+  await stage.settle();
+  assert.equal(parent.cluster.status?.sharding?.losses, 1);
+  assert.equal(shardEvents(before, parent.cluster.status)[0]?.reason, "WritesLost");
+  world.map.losses = [];
+  await stage.settle();
+  assert.equal(parent.cluster.status?.sharding?.losses, undefined);
 });
 
 const { backup = assert.fail() } = clusterWith({ backup: { s3: { url: "s3://b/p" } } }).spec;

@@ -53,6 +53,10 @@ export class LineageCheck {
   }
 
   start(): void {
+    // A term that the crash has lost will be led again, under another ID.
+    const { currentTerm } = this.#setup.recovered.restore.hardState;
+    const epochs = this.#record.epochs.filter(({ term }) => term <= currentTerm);
+    if (epochs.length < this.#record.epochs.length) this.#save({ epochs });
     if (this.#record.rollback !== null) this.#hooks.stop(this.#record.rollback.reason);
   }
 

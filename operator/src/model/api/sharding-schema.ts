@@ -116,6 +116,9 @@ export const shardingStatusSchema = Type.Object(
     mapClusterId: Type.Optional(string("Cluster ID of shard 0 in that map.")),
     shards: list(shard, { description: "All shards.", max: SHARDS_MAX }),
     move: Type.Optional(move),
+    losses: Type.Optional(
+      count("Number of losses of the last recovery that `kv shards` lists, until they're cleared."),
+    ),
     unrestored: Type.Optional(
       list(count("Number of a shard."), {
         description: "Shards that are still to be restored, if the backup has them.",

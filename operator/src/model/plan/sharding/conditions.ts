@@ -175,7 +175,11 @@ export function shardEvents(
   const gone = (before?.shards.slice(1) ?? []).filter(
     ({ name }) => now?.shards.some((one) => one.name === name) !== true,
   );
+  const hasNewLosses = now?.losses !== undefined && now.losses !== before?.losses;
+  const loss =
+    "the recovery may have lost writes, or parts of transactions: see `kubectl kv shards`";
   return [
+    ...(hasNewLosses ? [event("WritesLost", loss)] : []),
     ...changed.map((shard) => event("ShardChanged", about(shard, shard.state.toLowerCase()))),
     ...gone.map((shard) => event("ShardChanged", about(shard, "deleted"))),
   ];

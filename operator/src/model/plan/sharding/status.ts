@@ -43,6 +43,7 @@ export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): Shardin
     return { number, name, state, available, ...loss, ...kept, ...detailsOf(map, number, node) };
   });
   const shards = [first, ...others];
+  const losses = map?.losses.length ?? before?.losses ?? 0;
   return {
     ready: `${shards.filter(({ available }) => available).length}/${wanted}`,
     mapVersion: map?.version ?? before?.mapVersion ?? 0,
@@ -50,6 +51,7 @@ export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): Shardin
     shards,
     ...(map?.move && { move: moveOf(map.move) }),
     ...(unrestored.length === 0 ? {} : { unrestored }),
+    ...(losses === 0 ? {} : { losses }),
     ...restore,
     ...(transient.length === 0 ? {} : { transient }),
   };

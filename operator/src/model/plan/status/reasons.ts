@@ -180,6 +180,7 @@ export const eventReasons = {
   ObjectFailing: "Warning",
   ShardChanged: "Normal",
   ShardDegraded: "Warning",
+  WritesLost: "Warning",
   ReshardingBlocked: "Warning",
   Stalled: "Warning",
   ObjectsMutated: "Normal",
