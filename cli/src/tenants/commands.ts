@@ -168,4 +168,7 @@ export async function remove(
   await progress.clear();
   const counts = `${countOf(deleted.users, "user")}, ${countOf(deleted.keys, "key")}`;
   await session.print(deleted, `deleted ${counts} and ${countOf(deleted.leases, "lease")}`);
+  if (flags.unlisted === true && deleted.keys === 0) {
+    await session.note(`found no keys to delete under ${printable(quoted)}: check its slashes`);
+  }
 }
