@@ -31,6 +31,12 @@ test("the advice for two histories names the one that a recovery keeps, and the 
   const { message = "" } = findRollback(viewsOf(2, 2, 1), ["node-1", "node-2"]) ?? {};
   assert.match(
     message,
-    /RECOVER=1 make run.*keeps that of node-1, node-2,.*that of node-3 instead/s,
+    /keeps that of node-1, node-2,.*node-3 instead, move the directories of node-1, node-2 away/,
   );
+});
+
+test("the choice of a history and its loss come before the command that recovers", () => {
+  const { message = "" } = findRollback(viewsOf(1, 1, 2), ["node-1", "node-2"]) ?? {};
+  assert.match(message, /^node-1, node-2 have lost.*directory of node-3 away.*loses.*RECOVER=1/s);
+  assert.doesNotMatch(message, /only if an archive/);
 });

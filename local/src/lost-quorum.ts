@@ -73,25 +73,33 @@ export function findRollback(
     findHistories(running) === null &&
     findLostQuorum(running, names) === null;
   const shard = views[0]?.shard === undefined ? "" : ` of shard ${views[0].shard}`;
-  const who = `${stopped.join(", ") || "a node"}${shard}`;
+  const who = `${stopped.join(", ") || "at least one node"}${shard}`;
   const what =
-    `${who} has lost committed writes, as after a restore of older ` +
-    "directories, and may have the only copy of writes since then.\n";
+    `${who} ${stopped.length > 1 ? "have" : "has"} lost committed writes, as after a restore of ` +
+    "older directories, and may have the only copy of writes since then.\n";
   if (hasQuorum) {
-    const others = [...names].join(", ");
+    const others = [...names];
     const remedy =
-      `To keep the history of ${others}, move the directory of ${stopped.join(", ")} away and ` +
-      "start again.\nTo keep the other history, move theirs away and run `RECOVER=1 make run`.";
+      `To keep the history of ${others.join(", ")}, ${moveAway(stopped)} and start again.\n` +
+      `To keep the other history, ${moveAway(others)} and run \`RECOVER=1 make run\`.`;
     return { hasQuorum, message: what + remedy };
   }
+  if (histories === null) return { hasQuorum, message: what + RECOVERY_ADVICE };
   const choice =
-    histories === null
-      ? ""
-      : `\nNote that ${describeHistories(histories)}, first move the others' directories away.`;
-  return { hasQuorum, message: what + RECOVERY_ADVICE + choice };
+    `Choose first: ${describeHistories(histories)}, ${moveAway(histories.winners)}.\n` +
+    "The store loses the writes that only the other history has.\n";
+  return { hasQuorum, message: what + choice + REMEDY };
 }
 
-export const RECOVERY_ADVICE: string =
-  "Put its latest directories back, or recover the store:\n\n" +
+function moveAway(names: readonly string[]): string {
+  return `move the ${names.length > 1 ? "directories" : "directory"} of ${names.join(", ")} away`;
+}
+
+const REMEDY =
+  "Put the latest directories back, or recover the store:\n\n" +
   "  RECOVER=1 make run\n\n" +
-  "That keeps the old directories. The lost writes come back only if an archive has them.";
+  "That keeps the old directories.";
+
+const OUTCOME = "The lost writes come back only if another node or an archive has them.";
+
+export const RECOVERY_ADVICE: string = `${REMEDY} ${OUTCOME}`;
