@@ -96,7 +96,7 @@ test("a lost namespace is stored, and voids its clients' grants until it's relea
 
 for (const isStored of [false, true]) {
   const store = isStored ? "is out of reach" : "never got its record";
-  test(`a policy that is removed during a restart frees nobody if the store ${store}`, async () => {
+  test(`a policy that is removed during a restart frees no client if the store ${store}`, async () => {
     using directory = makeDirectory();
     const own = { name: "red", match: { iss: ISSUER, sub: "red" }, namespace: "red/", grants: [] };
     const file = directory.write("policies", JSON.stringify({ policies: [own] }));

@@ -102,7 +102,7 @@ export function bindingsAfter(
 ): readonly Binding[] {
   const existed = new Set(before.users.map(({ name }) => name));
   const remaining = new Map(after.users.map((user) => [user.name, user]));
-  // An administrator who creates a user, or gives it a namespace, has decided anew.
+  // An administrator who creates a user, or gives it a namespace, has made a new decision.
   const decided = after.users.filter((one) => one.namespace || !existed.has(one.name));
   const replaced = new Set(decided.map(({ name }) => `user ${name}`));
   const kept = (before.records?.bindings ?? []).filter(({ source }) => !replaced.has(source));

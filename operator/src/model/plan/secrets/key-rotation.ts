@@ -100,7 +100,7 @@ export function planKeyRotation(observed: Observed): readonly KubeAction[] {
   return isBelowLimit && isOld ? [{ type: "rotateKey", ...change }] : [];
 }
 
-/** Returns the claims of all shards that no member uses, so that nobody reports their keys. */
+/** Returns the claims of all shards that no member uses, so that no node reports their keys. */
 function silentClaims(observed: Observed): readonly ObservedClaim[] {
   const { cluster, claims, inactiveClaims = [], shards = [] } = observed;
   const { members: own = [] } = storeViewsOf(observed).leaderView ?? cluster.status ?? {};
