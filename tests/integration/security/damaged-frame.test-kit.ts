@@ -25,6 +25,8 @@ export interface LogPosition {
   readonly random: Random;
   readonly term: number;
   readonly index: number;
+  /** Whether to include lineages. A forged one makes a node stop serving (ADR 20). */
+  readonly hasLineages: boolean;
 }
 
 function aimField(value: unknown, name: string, at: LogPosition): unknown {
@@ -80,7 +82,9 @@ function snapshotBody(at: LogPosition): Body {
 }
 
 function messageBody(from: NodeId, at: LogPosition): Body {
-  const message = aimMessage(at.random.pick(randomMessages({ from, to: SELF })), at);
+  const all = randomMessages({ from, to: SELF });
+  const allowed = all.filter(({ type }) => at.hasLineages || type !== "lineage");
+  const message = aimMessage(at.random.pick(allowed), at);
   const name = message.type === "raft" ? message.message.type : message.type;
   return { type: message.type, name, write: (out) => writePeerMessage(out, message) };
 }

@@ -23,8 +23,11 @@ const MEMORY_MIB = 512;
 const CLIENTS = 4;
 const FRAMES_MAX = 50;
 const RESPONSE_MS_MAX = 100;
-/** Disables learner promotion, since the fuzzer's member would break the quorum as a voter. */
-const settings = { raft: { promotionMs: 0 } };
+/**
+ * Disables learner promotion, since the fuzzer's member would break the quorum as a voter. At feature
+ * version 1, a leader's messages reach the Raft core without its lineage.
+ */
+const settings = { raft: { promotionMs: 0 }, replica: { featureVersionMax: 1 } };
 
 interface Sent {
   readonly atMs: number;
@@ -36,6 +39,7 @@ interface Attack {
   readonly target: Target;
   readonly untilMs: number;
   readonly sent: Sent[];
+  readonly hasLineages: boolean;
 }
 
 async function attackAsClient({ t, target, untilMs, sent }: Attack, random: Random): Promise<void> {
@@ -52,7 +56,7 @@ async function attackAsClient({ t, target, untilMs, sent }: Attack, random: Rand
 }
 
 async function attackAsPeer(
-  { t, target, untilMs, sent }: Attack,
+  { t, target, untilMs, sent, hasLineages }: Attack,
   random: Random,
   self: NodeId,
 ): Promise<void> {
@@ -61,7 +65,7 @@ async function attackAsPeer(
   while (Date.now() < untilMs) {
     const response = await target.send("/v1/cluster");
     if (response.ok) position = ((await response.json()) as ClusterStatus).node;
-    const at = { random, term: position.term, index: position.appliedIndex };
+    const at = { random, term: position.term, index: position.appliedIndex, hasLineages };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
     // Continue if the node rejects the connection, as it rejects a second snapshot connection.
     const peer = await port.proved(t, { self, purpose }).catch(() => null);
@@ -106,22 +110,29 @@ function describeBlocks({ target, sent }: Attack, sinceMs: number): readonly str
 }
 
 test("no damaged request or frame crashes a node, blocks it or exhausts its memory", {
-  timeout: seconds * 1_000 + 120_000,
+  timeout: seconds * 1_250 + 120_000,
 }, async (t) => {
   const environment = environmentWith(MEMORY_MIB);
   const options = `${environment["NODE_OPTIONS"]} ${watchOption}`;
   const target = await startTarget(settings, { ...environment, NODE_OPTIONS: options });
   const member = await (await PeerPort.of(target)).admit("attacker");
   const startMs = Date.now();
-  const attack: Attack = { t, target, untilMs: startMs + seconds * 1_000, sent: [] };
+  const attack: Attack = {
+    t,
+    target,
+    untilMs: startMs + seconds * 1_000,
+    sent: [],
+    hasLineages: false,
+  };
   t.diagnostic(`seed ${seed}`);
   await execute(attack, member);
   const hasFrames = attack.sent.some(({ what }) => what.startsWith(`node ${member},`));
   assert.ok(hasFrames, "the attacking member never connected");
-  const peak = Math.round(peakMiB(target.node));
-  t.diagnostic(`${attack.sent.length} requests and frames, peak ${peak} MiB`);
   // A member can always force an election. Writes must succeed again after it.
   await eventually("a write after the attack", () => target.isUnharmed().then(() => true));
+  await execute({ ...attack, untilMs: Date.now() + seconds * 250, hasLineages: true }, member);
+  const peak = Math.round(peakMiB(target.node));
+  t.diagnostic(`${attack.sent.length} requests and frames, peak ${peak} MiB`);
   assert.deepEqual(describeBlocks(attack, startMs), []);
   assert.ok(peak < MEMORY_MIB, `${peak} MiB`);
 });
