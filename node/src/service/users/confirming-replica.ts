@@ -2,23 +2,23 @@
 import type { ReplicaPort } from "../../replica/index.ts";
 
 interface Unconfirmed {
-  readonly confirmUser?: ((deadlineMs: number) => Promise<void>) | undefined;
+  readonly confirmUser?: ((deadlineMs: number, isWrite?: boolean) => Promise<void>) | undefined;
 }
 
 /** Returns a port that runs `Caller.confirmUser`, if it's set, before each call that needs it. */
 export function confirmingUser({ confirmUser }: Unconfirmed, port: ReplicaPort): ReplicaPort {
   if (confirmUser === undefined) return port;
   /** Resolves with the rest of the deadline. */
-  const confirm = async (deadlineMs: number): Promise<number> => {
+  const confirm = async (deadlineMs: number, isWrite = false): Promise<number> => {
     const endsAtMs = performance.now() + deadlineMs;
-    await confirmUser(deadlineMs);
+    await confirmUser(deadlineMs, isWrite);
     return Math.max(1, Math.ceil(endsAtMs - performance.now()));
   };
   return {
     get shards() {
       return port.shards;
     },
-    propose: async (command, deadlineMs) => port.propose(command, await confirm(deadlineMs)),
+    propose: async (command, deadlineMs) => port.propose(command, await confirm(deadlineMs, true)),
     readBarrier: async (deadlineMs) => port.readBarrier(await confirm(deadlineMs)),
     // A stale read needs no quorum, as in etcd.
     catchUp: async (wanted, deadlineMs) =>

@@ -133,6 +133,15 @@ export class UserSync {
     return copy;
   }
 
+  /** Like `current`, but without a leader it throws NO_LEADER, as the write itself would. */
+  beforeWrite(deadlineMs: number): Promise<UsersCopy> {
+    return this.current(deadlineMs).catch((error: unknown) => {
+      const isLate = error instanceof ReplicaError && error.code === "DEADLINE_EXCEEDED";
+      if (!isLate || this.#options.node.replica()?.status().raft.leader !== null) throw error;
+      throw new ReplicaError("NO_LEADER", "no leader was known before the deadline");
+    });
+  }
+
   /**
    * Waits until each node has loaded a committed change, or its copy has expired.
    * @throws ApiError OUTCOME_UNKNOWN if that takes longer than the deadline
