@@ -19,6 +19,7 @@ import {
   systemClock,
   TokenIssuer,
 } from "../../../operator/src/kube/index.ts";
+import { tryReplacement } from "../../../operator/src/kube/observe/replacement-pod.ts";
 import { buildShard, isEdited, shardSpec } from "../../../operator/src/model/desired/shard.ts";
 import { type KubeAction, plan } from "../../../operator/src/model/index.ts";
 import {
@@ -394,6 +395,40 @@ test("the chart's permissions cover a shard's lifecycle, including reverting an 
     const metadata = { namespace, name, uid: await uidOf(`${kind}/${name}`) };
     await act({ type: "deleteShardObject", object: { apiVersion, kind, metadata }, why: "test" });
   }
+});
+
+test("a pod's dry run passes if the pod that it replaces fills a quota, but not if it exceeds it", async () => {
+  const inNamespace = (...words: string[]) => kubectl(["-n", namespace, ...words]);
+  // The deadline puts only this pod in the quota's scope.
+  const spec = { ...IDLE_POD, activeDeadlineSeconds: 600, schedulerName: "none" };
+  const manifest = { apiVersion: "v1", kind: "Pod", metadata: { name: "full-0", namespace }, spec };
+  const pod = JSON.parse(await kubectl(["create", "-ojson", "-f", "-"], JSON.stringify(manifest)));
+  const metadata = { ...pod.metadata, name: "full" };
+  const set = {
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata,
+    spec: { template: { spec } },
+  };
+  const tryWith = async (pods: number): Promise<string | null> => {
+    await inNamespace(
+      "create",
+      "quota",
+      `pods-${pods}`,
+      `--hard=pods=${pods}`,
+      "--scopes=Terminating",
+    );
+    await inNamespace("wait", `quota/pods-${pods}`, "--for=jsonpath={.status.used.pods}=1");
+    const rejection = await tryReplacement(connection, set, [pod]);
+    await inNamespace("delete", "quota", `pods-${pods}`);
+    return rejection;
+  };
+  assert.equal(await tryWith(1), null);
+  assert.match((await tryWith(0)) ?? "", /exceeded quota/);
+  // A quota also responds with 403. The results above show that no permission was missing.
+  rights.rejected.delete(
+    `POST /api/v1/namespaces/${namespace}/pods?fieldManager=kvcluster-operator&dryRun=All`,
+  );
 });
 
 test("the operator can acquire, renew and release the Lease", { timeout: 60_000 }, async () => {
