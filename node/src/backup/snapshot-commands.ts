@@ -316,7 +316,9 @@ async function restore(call: Call): Promise<object> {
     if (flags.salvage !== undefined) {
       return await withMember(flags.salvage, async (member) => {
         const archive = await openArchive(call, { config, ring });
-        return await restoreFrom({ type: "member", member: new NewestData(member, archive) });
+        const { lastTerm, lastIndex } = member.summary;
+        const from = { type: "member", member: new NewestData(member, archive) } as const;
+        return { ...(await restoreFrom(from)), lastEntry: `${lastTerm}/${lastIndex}` };
       });
     }
     if ((flags.replace ?? flags.abandon) !== undefined) {

@@ -137,6 +137,8 @@ export type RestoreOutcome =
       readonly clusterId: string;
       readonly keys: number | null;
       readonly revision: number | null;
+      /** `TERM/INDEX` of the last log entry on the volume that a recovery has read, if reported. */
+      readonly lastEntry?: string;
       /** Whether the recovery used a member's data or the archive. Absent if the tool reran. */
       readonly newest?: { readonly source: "Member" | "Archive" | "None"; readonly reason: string };
     }

@@ -216,7 +216,8 @@ export class SimRecovery {
     target.disk ??= this.#world.store.salvage(disk, target.uid);
     const source = archive === "ahead" ? "Archive" : "Member";
     const newest = { source, reason: `the archive is ${archive}` } as const;
-    return { type: "restored", clusterId: target.disk.clusterId, keys: 1, revision: 1, newest };
+    const found = { keys: 1, revision: 1, newest, lastEntry: `1/${disk.matchIndex}` };
+    return { type: "restored", clusterId: target.disk.clusterId, ...found };
   }
 
   /** Simulates the tool that rebuilds a shard without a survivor: from the archive, or empty. */

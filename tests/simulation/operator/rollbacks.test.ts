@@ -90,6 +90,19 @@ test("a recovery gives up a serving quorum only if it skips those members", asyn
   assert.equal(recovery.get().status?.source, "demo-0");
 });
 
+test("a recovery stops if its source goes back in time after the inspection", async () => {
+  const [stage, moment] = await start({});
+  const { recovery, kubernetes } = stage.parent;
+  stage.leaveAlone(3);
+  revert(stage, [1, 2], 0);
+  await stage.wait(3);
+  recovery.request("recovery");
+  await stage.until(() => recovery.get().status?.source !== undefined);
+  revert(stage, [0], moment);
+  await assertKept(stage, /demo-0 has changed since it was inspected/);
+  assert.equal(kubernetes.claimAt(0)?.name, "data-demo-0");
+});
+
 test("the operator follows neither of two leaders of 0.1.0, which don't stop", async () => {
   await assertKept(await withOldFounder(true), /^True RecoveryRequired: .*two histories/);
 });

@@ -147,7 +147,15 @@ function restoredFrom(message: string): RestoreOutcome {
   const used = at(result, "salvaged", "source");
   const source = used === "archive" ? "Archive" : used === "none" ? "None" : "Member";
   const newest = reason === undefined ? {} : { newest: { source, reason } as const };
-  return { type: "restored", clusterId, keys, revision, ...newest };
+  const lastEntry = textOf(at(result, "lastEntry"));
+  return {
+    type: "restored",
+    clusterId,
+    keys,
+    revision,
+    ...newest,
+    ...(lastEntry && { lastEntry }),
+  };
 }
 
 /** Parses the restore plan that `backup-tool plan` has written. */

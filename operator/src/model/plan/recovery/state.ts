@@ -119,13 +119,29 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
       isBlocked: true,
     };
   }
+  return { ...known, ...copy(observed, request, { source, best }) };
+}
+
+/** Returns the stages after the choice of a source. `best` is the report that it was chosen by. */
+function copy(
+  observed: Observed,
+  request: KVRestore,
+  { source, best }: { readonly source: Job; readonly best: VolumeReport | undefined },
+): Pick<Recovery, "salvage" | "stage" | "message" | "isBlocked"> {
   const salvage = salvageOf(observed, source);
   if (salvage.result === null) {
-    return { ...known, salvage, stage: "Salvaging", ...describeJobs(observed, request, [salvage]) };
+    return { salvage, stage: "Salvaging", ...describeJobs(observed, request, [salvage]) };
+  }
+  const { lastEntry } = salvage.result;
+  if (lastEntry !== undefined && lastEntry !== `${best?.lastTerm}/${best?.lastIndex}`) {
+    const message =
+      `the volume of ${source.member} has changed since it was inspected, so another may have ` +
+      `newer data. Delete KVRestore ${request.metadata.name}, and recover again`;
+    return { salvage: { ...salvage, result: null }, stage: "Salvaging", message, isBlocked: true };
   }
   const from = salvage.result.newest?.source === "Archive" ? "the archive" : source.member;
   const message = `switching to ${from === null ? "the new volume" : `the data of ${from}`}`;
-  return { ...known, salvage, stage: "Committing", message, isBlocked: false };
+  return { salvage, stage: "Committing", message, isBlocked: false };
 }
 
 /** Returns how to rebuild a shard without a survivor, or null if the KVRestore allows no way. */
