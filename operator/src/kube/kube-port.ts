@@ -80,7 +80,8 @@ class ApiServerPort implements KubePort {
       return decodeCluster(this.#ownWrites.newest(cached));
     } catch (error) {
       // Its status stays: it holds the store's records, and can't be rewritten without reading it.
-      const note = `this resource isn't reconciled: ${(error as Error).message}`;
+      const why = error instanceof Error ? error.message : String(error);
+      const note = `this resource isn't reconciled: ${why}`;
       const event = { type: "Warning", reason: "Misconfigured", note } as const;
       await this.#events.record(cached, event).catch(() => undefined);
       throw error;
