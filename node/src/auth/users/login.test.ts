@@ -181,11 +181,12 @@ test("a copy of a password login's token is rejected if it's re-signed with one 
 });
 
 test("an unknown user name fails like a wrong password, and neither is logged", async (t) => {
-  const { logged, logIn } = await openNode(t);
+  // Use two nodes, because on a slow machine one failure reaches a node's rate limit.
+  const [one, other] = [await openNode(t), await openNode(t)];
   const failed = { code: "LOGIN_FAILED", message: "The name or the password is wrong." };
-  await assert.rejects(logIn("hunter2"), failed);
-  await assert.rejects(logIn(first.password, "hunter2"), failed);
-  assert.doesNotMatch(logged.join(), /hunter2/);
+  await assert.rejects(one.logIn("hunter2"), failed);
+  await assert.rejects(other.logIn(first.password, "hunter2"), failed);
+  assert.doesNotMatch([...one.logged, ...other.logged].join(), /hunter2/);
 });
 
 test("a node that doesn't know the users yet makes their clients try another node", async (t) => {
