@@ -147,7 +147,7 @@ export class VirtualCluster {
   async put(at: number, key: string, value: Uint8Array): Promise<void> {
     const result = await this.replica(at).propose(
       { type: "put", key: Buffer.from(key), value, condition: { type: "none" } },
-      DEADLINE_MS,
+      this.replica(at).deadline(DEADLINE_MS),
     );
     if (result.type !== "put") throw new Error(`a put came to ${result.type}`);
   }

@@ -30,7 +30,7 @@ async function lead(trio: VirtualCluster, at: number): Promise<void> {
   const leader = await trio.elect();
   if (leader === at) return;
   const transfer = { type: "transferLeadership", target: toNodeId(at + 1) } as const;
-  trio.replica(leader).admin(transfer, 5000).catch(assert.fail);
+  trio.replica(leader).admin(transfer, trio.replica(leader).deadline(5000)).catch(assert.fail);
   await trio.time.runUntil(() => trio.leader() === at, WITHIN_US);
 }
 
@@ -51,7 +51,9 @@ test("a leader with a wrong state hash is detected, steps down, and can't lead a
   trio.kill(wrong, true).crash();
   trio.restart(wrong);
   assert.ok(trio.replica(wrong).status().corrupt, "the verdict outlives the process");
-  await assert.rejects(trio.replica(wrong).readBarrier(100), { code: "CORRUPT" });
+  await assert.rejects(trio.replica(wrong).readBarrier(trio.replica(wrong).deadline(100)), {
+    code: "CORRUPT",
+  });
   trio.kill(trio.leader() === 0 ? 0 : 2, true).crash();
   // The last healthy voter becomes the leader, with the corrupt node's vote.
   await trio.time.runUntil(() => {

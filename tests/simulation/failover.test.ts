@@ -46,7 +46,9 @@ test("a draining leader hands over in one election, faster than a heartbeat inte
   for (const seed of SEEDS) {
     let drained = Promise.resolve();
     const { ms, elections } = await failOver(seed, (cluster, leader) => {
-      drained = cluster.replica(leader).drain(WITHIN_US / 1_000, Number.POSITIVE_INFINITY);
+      drained = cluster
+        .replica(leader)
+        .drain(cluster.replica(leader).deadline(WITHIN_US / 1_000), Number.POSITIVE_INFINITY);
     });
     await drained;
     assert.equal(elections, 1);

@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Command } from "../../node/src/kv/index.ts";
-import { AuditedReplica } from "../../node/src/service/audit.ts";
+import { realRuntime } from "../../node/src/runtime/index.ts";
+import { RequestAudit } from "../../node/src/service/audit.ts";
 import { Scheduler } from "../../node/src/service/index.ts";
+import { KeySet } from "../../node/src/service/lease/key-set.ts";
+import { ClientPort } from "../../node/src/service/replica/client-port.ts";
 import { LocalReplica } from "../../node/src/service/replica/local-replica.ts";
 import { actor, type Entry, entriesOf, makeAudit } from "../../node/testing/auth/audit-log.ts";
 import { startTrio, WITHIN_US } from "./three-nodes.test-kit.ts";
@@ -29,10 +32,21 @@ async function auditOf(
   const log = await audit.open();
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => log.close());
-  const local = new LocalReplica(trio.replica(at), new Scheduler().reads, { access: "write" });
-  const port = new AuditedReplica(local, log, actor);
+  const replica = trio.replica(at);
+  const executor = { runtime: realRuntime, tasks: new Scheduler(realRuntime).reads };
+  const local = new LocalReplica(replica, executor, { access: "write" });
+  const context = {
+    identity: actor.identity,
+    peer: { remoteAddress: actor.address },
+    deadline: replica.deadline(30),
+  };
+  const setup = { audit: log, audited: new KeySet([]), runtime: realRuntime };
+  const port = new ClientPort(local, context, {
+    audit: new RequestAudit(setup, context, []),
+    isHidden: undefined,
+  });
   const ends = commands.map((command) =>
-    assert.rejects(port.propose(command, 30), { code: "OUTCOME_UNKNOWN" }),
+    assert.rejects(port.propose(command), { code: "OUTCOME_UNKNOWN" }),
   );
   await trio.time.pass(100);
   onSent?.();

@@ -42,7 +42,9 @@ class Owner {
 
   async propose(command: Command): Promise<CommandResult> {
     const [at = 0] = this.#trio.living;
-    const result = await this.wait(this.#trio.replica(at).propose(command, 10_000));
+    const result = await this.wait(
+      this.#trio.replica(at).propose(command, this.#trio.replica(at).deadline(10_000)),
+    );
     if (result instanceof Error) throw result;
     return result;
   }
@@ -54,7 +56,9 @@ class Owner {
       const { living } = this.#trio;
       const replica = this.#trio.replica(living[round % living.length] ?? 0);
       const sentAtMs = this.nowMs;
-      const left = await this.wait(replica.lease({ lease: LEASE, renews: true }, DEADLINE_MS));
+      const left = await this.wait(
+        replica.lease({ lease: LEASE, renews: true }, replica.deadline(DEADLINE_MS)),
+      );
       if (typeof left === "number") {
         assert.equal(left, TTL_MS, `renewed ${sentAtMs - this.renewedAtMs} ms after the last one`);
         this.renewedAtMs = sentAtMs;
@@ -107,7 +111,9 @@ test("a renewed lease survives leader changes, and expires on time once renewals
 const changes: Readonly<Record<string, (trio: VirtualCluster, owner: Owner) => Promise<void>>> = {
   "hand over": async (trio, owner) => {
     const leader = trio.replica(await trio.elect());
-    await owner.wait(leader.admin({ type: "transferLeadership", target: null }, DEADLINE_MS));
+    await owner.wait(
+      leader.admin({ type: "transferLeadership", target: null }, leader.deadline(DEADLINE_MS)),
+    );
   },
   "are killed": async (trio) => {
     const leader = await trio.elect();

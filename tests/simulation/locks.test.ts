@@ -93,7 +93,10 @@ class Contest {
       // The client stops using the lock before it revokes its lease.
       waiter.endsAtMs = Math.min(waiter.endsAtMs, this.#nowMs);
       await this.#ask((replica) =>
-        replica.propose({ type: "revokeLease", lease: waiter.lease }, DEADLINE_MS),
+        replica.propose(
+          { type: "revokeLease", lease: waiter.lease },
+          replica.deadline(DEADLINE_MS),
+        ),
       );
     }
   }
@@ -115,13 +118,17 @@ class Contest {
     const waiter = { lease, key: Buffer.from(`job/${lease}`), endsAtMs: this.#nowMs + TTL_MS };
     const { key } = waiter;
     const grant = { type: "grantLease", lease, ttlMs: TTL_MS, owner: "", leasesMax: 99 } as const;
-    const granted = await this.#ask((replica) => replica.propose(grant, DEADLINE_MS));
+    const granted = await this.#ask((replica) =>
+      replica.propose(grant, replica.deadline(DEADLINE_MS)),
+    );
     if (granted?.type !== "granted") return null;
     this.#waiters.push(waiter);
     const condition = { type: "absent" } as const;
     const put = { type: "put", key, value: key, lease, condition } as const;
     const command = lease % 2n === 0n ? put : etcdMutex(key, lease);
-    const written = await this.#ask((replica) => replica.propose(command, DEADLINE_MS));
+    const written = await this.#ask((replica) =>
+      replica.propose(command, replica.deadline(DEADLINE_MS)),
+    );
     return written === null || written.type === "failed" ? null : waiter;
   }
 
@@ -129,7 +136,7 @@ class Contest {
   async #waitForLock(waiter: Waiter): Promise<number | null> {
     while (this.#nowMs < waiter.endsAtMs) {
       const queue = await this.#ask(async (replica) => {
-        await replica.readBarrier(DEADLINE_MS);
+        await replica.readBarrier(replica.deadline(DEADLINE_MS));
         return replica.reader.getMany(this.#waiters.map(({ key }) => key));
       });
       const own = queue?.[this.#waiters.indexOf(waiter)];
@@ -149,7 +156,9 @@ class Contest {
       const sentAtMs = this.#nowMs;
       if (waiter.endsAtMs - sentAtMs < TTL_MS - RENEWAL_MS) {
         const renewal = { lease: waiter.lease, renews: true };
-        const leftMs = await this.#ask((replica) => replica.lease(renewal, DEADLINE_MS));
+        const leftMs = await this.#ask((replica) =>
+          replica.lease(renewal, replica.deadline(DEADLINE_MS)),
+        );
         if (leftMs !== null) waiter.endsAtMs = sentAtMs + leftMs;
       }
       await this.#sleep(POLL_MS);

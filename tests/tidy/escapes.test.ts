@@ -19,7 +19,7 @@ import {
 } from "./source-files.test-kit.ts";
 
 const DECODER = /(^|[/-])(codec|decode|decoder|decoding|types)([./-])/;
-const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica|shards|archive))\//;
+const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica|shards|archive|service))\//;
 
 /** Allows casts in decoders, which make branded types, and in tests, which build invalid data. */
 function mayCast(path: string): boolean {

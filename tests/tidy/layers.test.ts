@@ -42,7 +42,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/transport": [...below.l2, "node/tls", "node/shards"],
   "node/crypto": [...below.l2, "node/native"],
   "node/config": below.l2,
-  "node/service": [...below.l2, "node/config", "node/shards", "node/archive"],
+  "node/runtime": ["node/replica"],
+  "node/service": [...below.l2, "node/runtime", "node/config", "node/shards", "node/archive"],
   "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
   // APIs can't import the replica or encryption, so they can't bypass the service.
   "node/api/http": ["protocol", "node/codec", "node/tls", "node/kv", "node/config", "node/service"],
@@ -55,6 +56,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   node: [
     ...below.l2,
+    "node/runtime",
     ...["node/mvcc", "node/storage", "node/transport", "node/crypto", "node/config"],
     ...["node/service", "node/auth", "node/api/http", "node/api/etcd", "node/api/grpc"],
     ...["node/api/rpc", "node/metrics", "node/native", "node/shards", "node/archive"],

@@ -30,9 +30,9 @@ import {
   signToken,
 } from "../../testing/auth/auth.ts";
 import { directoryOf } from "../../testing/auth/users.ts";
-import { CALLS_WITHOUT_OWNER_MAX } from "../service/admission.ts";
+import { CALLS_WITHOUT_OWNER_MAX } from "../service/admission/admission.ts";
+import { VerificationQueue } from "../service/admission/verification-queue.ts";
 import { type CallSource, codeOf, NO_METHOD } from "../service/index.ts";
-import { VerificationQueue } from "../service/limits/verification-queue.ts";
 import { EXTRA_CHUNKS_PER_SECOND } from "../tls/http1-parser.ts";
 import { UNFINISHED_HEADERS_MAX } from "../tls/unfinished-headers.ts";
 

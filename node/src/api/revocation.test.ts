@@ -6,6 +6,7 @@ import { putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
 import { makeApi, until } from "../../testing/api/http/api.ts";
 import { endpoints, type Sample, startApis, type TestNode } from "../../testing/api/methods.ts";
 import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
+import { deadlineIn } from "../runtime/index.ts";
 
 const { hash, password } = await generatePassword();
 const red = { passwords: [hash], roles: ["root"], namespace: "red/" };
@@ -75,7 +76,7 @@ test("a lost namespace is stored, and voids its clients' grants until it's relea
   };
   await users.saveBindings();
   await until(() => node.auth.authorizer.wantedBindings() === null);
-  const stored = (await userSync.current(1000)).directory;
+  const stored = (await userSync.current(deadlineIn(1000))).directory;
   assert.deepEqual([stored.records?.bindings[0]?.namespace, stored.roles], ["red/", []]);
   const watch = node.call(named("GET /v1/watch"), headers.authorization, {
     path: "/v1/watch?prefix=",

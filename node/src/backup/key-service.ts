@@ -25,9 +25,9 @@ export function keyAccess(
 ): KeyAccess {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
   // All keys share one deadline for waiting on the key service.
-  const deadlineMs = performance.now() + (flags["wait-for-key-service"] ? KEY_SERVICE_WAIT_MS : 0);
+  const endsAtMs = performance.now() + (flags["wait-for-key-service"] ? KEY_SERVICE_WAIT_MS : 0);
   const open = (read: (keys: WrappedKeys) => KeyRing): Promise<KeyRing> =>
-    awaitKeyService(() => wrapped.whenOpened(() => read(wrapped)), deadlineMs - performance.now());
+    awaitKeyService(() => wrapped.whenOpened(() => read(wrapped)), endsAtMs - performance.now());
   const unwrap = (ring: string, path: string) => open(() => parseKeyRing(ring, path, wrapped));
   return {
     open,
@@ -38,14 +38,14 @@ export function keyAccess(
 
 /** Waits for the key service, which in a pod starts at the same time as this tool. */
 async function awaitKeyService(open: () => Promise<KeyRing>, waitMs: number): Promise<KeyRing> {
-  const deadlineMs = performance.now() + waitMs;
+  const endsAtMs = performance.now() + waitMs;
   for (let attempt = 0; ; attempt += 1) {
     try {
       return await open();
     } catch (error) {
       const isUnavailable =
         error instanceof CryptoError && error.code === "KEY_SERVICE_UNAVAILABLE";
-      if (!isUnavailable || performance.now() >= deadlineMs) throw error;
+      if (!isUnavailable || performance.now() >= endsAtMs) throw error;
       if (attempt === 0) process.stderr.write(`waiting for the ${error.message}\n`);
       await sleep(KEY_SERVICE_RETRY_MS);
     }

@@ -53,7 +53,10 @@ function encode(survivors: readonly Survivor[]): Salvage {
   };
   if (only !== undefined && others.length === 0 && !isSharded(only.sharding))
     return {
-      bytes: encodeBackup({ ...only.identity, salvage }, exportState(only.engine)),
+      bytes: encodeBackup(
+        { ...only.identity, salvage, nowMs: Date.now() },
+        exportState(only.engine),
+      ),
       found: only.found,
     };
   const maps = survivors.flatMap(({ sharding }) => sharding?.map ?? []);
@@ -80,7 +83,7 @@ function encode(survivors: readonly Survivor[]): Salvage {
   const name = shards.map(({ identity }) => identity.name).join(", ");
   const origin = { clusterId: map.shards[0]?.clusterId ?? "", name, isPointInTime: false };
   const bytes = encodeShardedBackup(
-    { ...origin, salvage: { ...salvage, outdated } },
+    { ...origin, nowMs: Date.now(), salvage: { ...salvage, outdated } },
     {
       revision: Math.max(...sources.map(({ revision }) => revision)),
       states: shards.map(({ sharding }, shard) => sharding ?? firstShardState(shard, map)),

@@ -150,6 +150,7 @@ export {
   writeEventKey,
   writeHistoryKey,
 } from "./engine-layout.ts";
+export { fairShare } from "./fair-share.ts";
 export { nothingToReencrypt, withValue } from "./reencryption.ts";
 export {
   acceptsWrites,

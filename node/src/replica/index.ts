@@ -21,11 +21,14 @@ export type {
   Consistency,
   CurrentRecord,
   CurrentRecords,
+  KeyAtRevision,
+  LeasedKeysRequest,
   ReplicaPort,
   ReplicaSummary,
   StaleLimit,
   StateAge,
 } from "./data-port.ts";
+export { Cancellation, Deadline, sharedInTurn, sharingKeyOf } from "./deadline.ts";
 export type { ReplicaOptions } from "./options.ts";
 export type {
   AdminOutcome,
@@ -59,6 +62,7 @@ export type {
   Rollback,
   Runtime,
   SealingKeys,
+  ServiceRuntime,
   SnapshotPurpose,
   SnapshotSink,
   SnapshotSource,
@@ -87,4 +91,4 @@ export type {
   ShardPosition,
   StateReader,
 } from "./state-reader.ts";
-export { codeOf, Deadline, nextChunk, sleep, soon, tolerate } from "./tasks.ts";
+export { codeOf, nextChunk, nextTurn, sleep, soon, tolerate } from "./tasks.ts";

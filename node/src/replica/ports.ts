@@ -468,8 +468,11 @@ export interface Runtime {
   soon(task: () => void): void;
   /** Calls `task` every `ms` until the returned function is called. The first call may be early. */
   every(ms: number, task: () => void): () => void;
-  /** Calls `task` once after `ms` unless the returned function is called before. */
-  after(ms: number, task: () => void): () => void;
+  /**
+   * Calls `task` once after `ms` unless the returned function is called before.
+   * @param kind a background timer doesn't keep the process alive
+   */
+  after(ms: number, task: () => void, kind?: "background"): () => void;
   /** Returns the time in ms of a clock that never goes backwards. */
   monotonicMs(): number;
   /** Returns the wall-clock time in milliseconds since 1970. */
@@ -478,6 +481,16 @@ export interface Runtime {
   random(): number;
   /** Reports an unrecoverable error and crashes the process. It never returns. */
   fatal(error: Error): never;
+}
+
+/** What the request path needs from its machine, in addition to what a replica does. */
+export interface ServiceRuntime extends Runtime {
+  /** Returns the total time in ms for which the event loop has been busy. */
+  busyMs(): number;
+  /** Returns bytes that no client can predict, for IDs and salts. */
+  randomBytes(length: number): Uint8Array;
+  /** Returns a random UUID (RFC 9562, version 4). */
+  randomUuid(): string;
 }
 
 /** Receives the driver's events, for watches, the log and metrics. Calls are synchronous. */

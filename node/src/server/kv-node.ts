@@ -15,6 +15,7 @@ import type { Incarnation } from "../raft/index.ts";
 import {
   type AppliedListeners,
   type ClientIdentity,
+  Deadline,
   type Divergence,
   type ExpiredLease,
   type HashComparison,
@@ -339,7 +340,7 @@ export class KvNode implements NodeService {
     this.#drainsUntilMs = Math.max(this.#drainsUntilMs, nowMs + durationMs);
     const { shutdownGraceMs } = config.timeouts;
     await this.#running?.archiver.flush();
-    await this.#running?.replica.drain(shutdownGraceMs, this.#drainsUntilMs);
+    await this.#running?.replica.drain(new Deadline(runtime, shutdownGraceMs), this.#drainsUntilMs);
   }
 
   openSnapshot(): Promise<SnapshotSource> {
@@ -368,11 +369,11 @@ export class KvNode implements NodeService {
   }
 
   /** Runs a continuous-backup command; see `Archiver.execute`. */
-  async backup(name: string, deadlineMs: number): Promise<ShardReport> {
+  async backup(name: string, deadline: Deadline): Promise<ShardReport> {
     const action = BACKUP_ACTIONS.find((one) => one === name);
     if (action === undefined) throw new ReplicaError("UPGRADE_PENDING", `unknown action ${name}`);
     if (this.#running === null) throw new ReplicaError("STARTING", "this node isn't serving");
-    return await this.#running.archiver.execute(action, deadlineMs);
+    return await this.#running.archiver.execute(action, deadline);
   }
 
   /** Returns backup statistics, or null if backups are off. Only a leader has a status. */
@@ -590,7 +591,7 @@ export class KvNode implements NodeService {
       admin: this.#adminHandler,
       logins: this.#loginsHandler,
       reloadUsers: this.#usersHandler,
-      backup: async (action, deadlineMs) => JSON.stringify(await this.backup(action, deadlineMs)),
+      backup: async (action, deadline) => JSON.stringify(await this.backup(action, deadline)),
       onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),
       usage: () => usage.local(),
       openSnapshot: () => this.openSnapshot(),

@@ -24,7 +24,7 @@ import {
   startMetricsServer,
 } from "../metrics/index.ts";
 import { addon } from "../native/index.ts";
-import type { NodeService, Runtime } from "../replica/index.ts";
+import type { NodeService, ServiceRuntime } from "../replica/index.ts";
 import type { BackupPort } from "../service/index.ts";
 import {
   type OwnHistory,
@@ -55,7 +55,7 @@ export interface NodeProcessSetup {
   readonly config: Config;
   readonly log: Logger;
   readonly stdout: StandardOutput;
-  readonly runtime: Runtime;
+  readonly runtime: ServiceRuntime;
 }
 
 export interface NodeProcess {
@@ -138,7 +138,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     usage,
     peers: node.peers,
     shards: node.shards,
-    backup: (action, deadlineMs) => node.backup(action, deadlineMs),
+    backup: (action, deadline) => node.backup(action, deadline),
   });
   auth.followQuotas((quotas) => service.quotas.follow(quotas));
   const made: Metrics = createMetrics({
@@ -323,10 +323,11 @@ interface Served {
 }
 
 function makeService(
-  { config, log }: NodeProcessSetup,
+  { config, log, runtime }: NodeProcessSetup,
   { node, auth, audit, sealer, history, usage, peers, shards, backup }: Served,
 ): Service {
   return new Service({
+    runtime,
     node,
     authorizer: auth.authorizer,
     logins: auth.logins,

@@ -3,7 +3,7 @@
  * Each API maps its code to an HTTP or gRPC status.
  */
 import type { ErrorCode } from "@kvcluster/protocol";
-import { ReplicaError } from "../replica/index.ts";
+import { codeOf, ReplicaError } from "../replica/index.ts";
 
 /** Fields of the error response beside its code and detail (RFC 9457 extension members). */
 export interface ApiErrorExtras {
@@ -50,11 +50,6 @@ function fromReplica(error: ReplicaError): ApiError {
   });
 }
 
-/** Returns an error's `code` property, or "" if it has none. */
-export function codeOf(error: unknown): string {
-  return error instanceof Error ? String(Reflect.get(error, "code") ?? "") : "";
-}
-
 /**
  * Converts any error to an `ApiError`. An unexpected one becomes INTERNAL and loses its message,
  * which belongs in the log and not in a response.
@@ -74,4 +69,9 @@ export function toApiError(error: unknown, mutates: boolean): ApiError {
     return new ApiError("CORRUPT", "the disk of this node is damaged", extras);
   }
   return new ApiError("INTERNAL", "internal error; see the node's log for the cause", extras);
+}
+
+/** Reports whether a write that has failed with this error may have taken effect. */
+export function isUnknown(error: unknown): boolean {
+  return toApiError(error, true).extras.outcome === "unknown";
 }

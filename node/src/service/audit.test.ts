@@ -263,3 +263,23 @@ test("writes through etcd's API are recorded in the audit log", async () => {
   ]);
   assert.deepEqual(entries[0], { ...who, action: "put", keys: ["a"], revision: 1, outcome: "OK" });
 });
+
+test("the keys that a lease lists are recorded as a read, and a check of its keys isn't", async () => {
+  const read = async (api: TestApi): Promise<void> => {
+    await api.send({ method: "POST", url: "/v1/leases", payload: { id: "7", ttlMs: 60_000 } });
+    const headers = {
+      authorization: api.bearer(
+        ["hr/", "it/"].map((prefix) => ({ prefix, verbs: ["read", "write"] })),
+      ),
+    };
+    for (const key of ["hr/ann", "it/bob"])
+      await api.send({ method: "PUT", url: `/v1/kv/${key}?lease=7`, payload: "v", headers });
+    assert.match((await api.send({ url: "/v1/leases/7", headers })).body, /hr\/ann.*it\/bob/);
+  };
+  const entries = await auditOf(makeApi, read, ['--audit.readPrefixes=["hr/"]']);
+  const reads = entries.filter((entry) => entry["action"] === "read");
+  assert.deepEqual(
+    reads.map(({ keys, lease }) => ({ keys, lease })),
+    [{ keys: ["hr/ann"], lease: "7" }],
+  );
+});

@@ -128,9 +128,8 @@ export class ShardAdmin {
   }
 
   /** Sets the store's shards and hints. Keys then move in the background. */
-  async configure(spec: ShardingSpec, deadlineMs: number): Promise<void> {
+  async configure(spec: ShardingSpec, deadline: Deadline): Promise<void> {
     const topology = this.#topology;
-    const deadline = topology.deadline(deadlineMs);
     const prefixes = spec.prefixes?.toSorted();
     checkPrefixes(prefixes ?? []);
     const { home } = topology;
@@ -174,12 +173,11 @@ export class ShardAdmin {
    * Replaces lost shards with the clusters that were salvaged from them (recovery.ts).
    * @param addresses the addresses of all shards, starting with shard 0
    */
-  async recover(addresses: readonly Address[], deadlineMs: number): Promise<void> {
+  async recover(addresses: readonly Address[], deadline: Deadline): Promise<void> {
     checkNames(addresses);
     if (this.#topology.shards.length === 0)
       throw conflict("this node doesn't know the store: send the request to another shard");
     const { runtime } = this.#options;
-    const deadline = this.#topology.deadline(deadlineMs);
     const connections = addresses.map((address, number) => this.#connect(address, number));
     const shards = connections.map(({ shard }) => shard);
     try {
@@ -194,24 +192,24 @@ export class ShardAdmin {
   }
 
   /** Requests that all keys with a prefix move to a shard. */
-  move(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
-    return this.#request(prefix, { to, isDedicated: false }, deadlineMs);
+  move(prefix: Uint8Array, to: number, deadline: Deadline): Promise<void> {
+    return this.#request(prefix, { to, isDedicated: false }, deadline);
   }
 
   /** Like `move`, and reserves the shard for the prefix. Its other keys move off later. */
-  dedicate(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
-    return this.#request(prefix, { to, isDedicated: true }, deadlineMs);
+  dedicate(prefix: Uint8Array, to: number, deadline: Deadline): Promise<void> {
+    return this.#request(prefix, { to, isDedicated: true }, deadline);
   }
 
   async #request(
     prefix: Uint8Array,
     { to, isDedicated }: { readonly to: number; readonly isDedicated: boolean },
-    deadlineMs: number,
+    deadline: Deadline,
   ): Promise<void> {
     if (prefix.length > BOUND_LENGTH_MAX)
       throw invalid(`the prefix has more than ${BOUND_LENGTH_MAX} bytes`);
     const interval = prefixInterval(toBound(prefix));
-    await updateMap(this.#topology, this.#topology.deadline(deadlineMs), async (map) => {
+    await updateMap(this.#topology, deadline, async (map) => {
       const goal = { ...interval, to };
       const dedicated = dedicate(map, goal, isDedicated);
       if (JSON.stringify(goal) === JSON.stringify(map.goal)) return { dedicated };
@@ -222,8 +220,8 @@ export class ShardAdmin {
   }
 
   /** Cancels the requested and the running move. A move past its commit point still finishes. */
-  async cancel(deadlineMs: number): Promise<void> {
-    await updateMap(this.#topology, this.#topology.deadline(deadlineMs), (map) => {
+  async cancel(deadline: Deadline): Promise<void> {
+    await updateMap(this.#topology, deadline, (map) => {
       const { goal, move } = map;
       if (goal === null && move === null) throw conflict("no move is running");
       const cancelReason = move === null ? "" : CANCELED_BY_ADMIN;
@@ -359,7 +357,7 @@ export class ShardAdmin {
    */
   async #awaitFullBackup(shard: ShardClient, deadline: Deadline): Promise<void> {
     if (this.#options.driver().status().state.settings.archive === undefined) return;
-    const patience = this.#topology.deadline(deadline.leftMs / 2);
+    const patience = deadline.within(deadline.leftMs / 2);
     while (!patience.hasPassed) {
       const report = await shard.callLeader("backup", "status", patience).catch(tolerate);
       if (report === null) return;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put } from "../../testing/mvcc/state.ts";
-import { DEADLINE_MS, MemoryShards } from "../../testing/shards/memory-shards.ts";
+import { MemoryShards } from "../../testing/shards/memory-shards.ts";
 import { Host } from "./host.ts";
 
 test("a barrier covers shard 0's writes even on a restarted replica that has yet to replay its joining", async () => {
@@ -13,7 +13,7 @@ test("a barrier covers shard 0's writes even on a restarted replica that has yet
   const host = new Host(options, () => store.at(0).shards.topology);
   const replayed = Promise.withResolvers<void>();
   replica.gate = replayed.promise;
-  const barrier = host.handlers.sync(null, DEADLINE_MS);
+  const barrier = host.handlers.sync(null, store.deadline());
   replica.gate = Promise.resolve();
   await store.run(store.join(1));
   replayed.resolve();

@@ -24,3 +24,4 @@ export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";
 export { usersTag } from "./rpc/calls.ts";
 export { Shards, type UsageRefresh } from "./shards.ts";
 export type { StoreSnapshot } from "./snapshots/backups.ts";
+export { READ_MS } from "./tasks.ts";

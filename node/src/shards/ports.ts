@@ -2,6 +2,7 @@
 import type { ShardMember } from "../kv/index.ts";
 import type {
   ClientIdentity,
+  Deadline,
   ExpiredLease,
   PrefixUsage,
   ReplicaPort,
@@ -49,7 +50,7 @@ export interface QuotaUsage extends PrefixUsage {
 }
 
 /** Executes an administrator's request that a node of any shard has authorized and forwarded. */
-export type AdminHandler = (request: Uint8Array, deadlineMs: number) => Promise<Uint8Array>;
+export type AdminHandler = (request: Uint8Array, deadline: Deadline) => Promise<Uint8Array>;
 
 /** The renewal of a login token that was used, which extends it beyond its stated expiry. */
 export interface Renewal {
@@ -105,11 +106,11 @@ export interface ShardsOptions {
   /** Handles forwarded administrator requests. If omitted, they're rejected. */
   readonly admin?: AdminHandler | undefined;
   /** Runs a continuous backup action, such as a flush, that another node has requested. */
-  readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
+  readonly backup?: (action: string, deadline: Deadline) => Promise<string>;
   /** Returns a page of this node's login token renewals, for a node of another shard. */
   readonly logins?: ((cursor: string) => RenewalPage) | undefined;
   /** Makes the members of this shard load the users and roles, which have changed. */
-  readonly reloadUsers?: ((deadlineMs: number) => Promise<null>) | undefined;
+  readonly reloadUsers?: ((deadline: Deadline) => Promise<null>) | undefined;
   /** Called on the leader when this shard has deleted its keys of an expired lease. */
   readonly onLeaseExpired?: (expired: ExpiredLease) => void;
   /** Returns each quota's usage on this node, including keys that its shard doesn't own. */

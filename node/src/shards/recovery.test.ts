@@ -14,7 +14,7 @@ test("a recovery isn't planned from a shard that has yet to adopt a range that w
   const { topology } = shards;
   const adoption = Promise.withResolvers<void>();
   store.at(1).onProposal = (command) => kindOf(command) === "adopt" && adoption.promise;
-  await store.run(shards.admin.move(bytes("a"), 1, DEADLINE_MS));
+  await store.run(shards.admin.move(bytes("a"), 1, store.deadline()));
   await store.run(store.until(() => !owns(stateOf(topology.home), prefixInterval("a"))));
   // Shard 2 stands for a cluster that was salvaged from it, and so has another ID.
   const clusterId = "f".repeat(32);

@@ -47,7 +47,7 @@ export interface WriteBehindOptions {
 }
 
 /** A call that waits for the calls before it. `run` returns false if it must be run again later. */
-type Step = () => boolean;
+type WriteStep = () => boolean;
 
 /** The entries of one apply may take this part of the overlay's memory at most. */
 const APPLY_SHARE = 1 / 64;
@@ -67,7 +67,7 @@ export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
   #entries: Entry[] = [];
   /** The highest index that was applied here or handed over. */
   #appliedIndex: number;
-  readonly #steps: Step[] = [];
+  readonly #steps: WriteStep[] = [];
   #isScheduled = false;
   /** The applies and snapshot installs that the writer thread runs ahead of the overlay. */
   #handedOver = 0;
@@ -210,7 +210,7 @@ export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
     return new Promise((resolve) => this.#flushWaiters.push({ index, resolve }));
   }
 
-  #enqueue(step: Step): void {
+  #enqueue(step: WriteStep): void {
     this.#steps.push(step);
     this.#schedule();
   }

@@ -126,11 +126,14 @@ export class Follower {
 
   propose(): Promise<CommandResult> {
     const key = Uint8Array.of(1);
-    return this.#replica.propose({ type: "delete", key, condition: { type: "none" } }, 60_000);
+    return this.#replica.propose(
+      { type: "delete", key, condition: { type: "none" } },
+      this.#replica.deadline(60_000),
+    );
   }
 
   readBarrier(): Promise<number> {
-    return this.#replica.readBarrier(60_000);
+    return this.#replica.readBarrier(this.#replica.deadline(60_000));
   }
 
   stalenessMs(): number | null {

@@ -25,6 +25,7 @@ import {
   toNodeId,
   toTerm,
 } from "../../src/raft/index.ts";
+import type { Deadline } from "../../src/replica/index.ts";
 import {
   type AdminRequest,
   type AppliedListeners,
@@ -90,7 +91,8 @@ export class MemoryReplica implements ReplicaService {
     this.rejection = new ReplicaError(code, `the test rejects with ${code}`);
   }
 
-  async propose(command: Command, _deadlineMs: number): Promise<CommandResult> {
+  async propose(command: Command, deadline?: Deadline): Promise<CommandResult> {
+    if (deadline?.hasPassed) throw new ReplicaError("DEADLINE_EXCEEDED", "the write has expired");
     this.waiting += 1;
     await this.gate;
     this.waiting -= 1;
@@ -102,7 +104,7 @@ export class MemoryReplica implements ReplicaService {
     return applied.result;
   }
 
-  async readBarrier(_deadlineMs: number): Promise<LogIndex> {
+  async readBarrier(_deadline?: Deadline): Promise<LogIndex> {
     this.barriers += 1;
     await this.gate;
     if (this.rejection !== null) throw this.rejection;
@@ -111,7 +113,7 @@ export class MemoryReplica implements ReplicaService {
   }
 
   /** Responds to a lease query. Time doesn't pass in this fake, so leases never expire. */
-  async lease({ lease }: LeaseQuery, _deadlineMs: number): Promise<number> {
+  async lease({ lease }: LeaseQuery, _deadline?: Deadline): Promise<number> {
     if (this.rejection !== null) throw this.rejection;
     return this.reader.lease(lease)?.ttlMs ?? 0;
   }
@@ -148,7 +150,7 @@ export class MemoryReplica implements ReplicaService {
     return this.staleness;
   }
 
-  async admin(request: AdminRequest, _deadlineMs: number): Promise<LogIndex> {
+  async admin(request: AdminRequest, _deadline?: Deadline): Promise<LogIndex> {
     if (this.rejection !== null) throw this.rejection;
     if (request.type === "transferLeadership") return this.store.summary.appliedIndex;
     this.#configuration = this.#changed(request.change);

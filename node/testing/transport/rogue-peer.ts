@@ -112,7 +112,7 @@ export async function rogueReceiver(
       secure,
       handshake: proof(ROGUE),
       runtime: new ManualRuntime(),
-      deadlineMs: 1_000,
+      timeoutMs: 1_000,
       done: (outcome) => {
         if (outcome.type !== "proved" || outcome.bytes === null) return;
         outcome.socket.write(outcome.bytes);

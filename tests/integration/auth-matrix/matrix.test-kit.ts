@@ -10,6 +10,7 @@ import { createHttpServer } from "../../../node/src/api/http/create.ts";
 import type { ApiServer } from "../../../node/src/api/http/http-server.ts";
 import { openAuth } from "../../../node/src/auth/index.ts";
 import { type Config, loadConfig } from "../../../node/src/config/index.ts";
+import { realRuntime } from "../../../node/src/runtime/index.ts";
 import { Service } from "../../../node/src/service/index.ts";
 import {
   AUDIENCE,
@@ -156,6 +157,7 @@ export async function makeMatrix(): Promise<Matrix> {
   const routes: RegisteredRoute[] = [];
   const stopWatching = watchRoutes(routes);
   const service = new Service({
+    runtime: realRuntime,
     history: noHistory,
     node,
     authorizer: auth.authorizer,

@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { decodeCommand } from "../../../node/src/kv/index.ts";
 import { toClusterId, toIncarnation, toNodeId } from "../../../node/src/raft/index.ts";
+import type { Deadline } from "../../../node/src/replica/index.ts";
+import { deadlineIn } from "../../../node/src/runtime/index.ts";
 import type { ChannelHandlers, ShardsOptions } from "../../../node/src/shards/index.ts";
 import { FORMATS, type Handlers } from "../../../node/src/shards/rpc/calls.ts";
 import { Link } from "../../../node/src/shards/rpc/link.ts";
@@ -79,14 +81,18 @@ function readWithinShard({ type, body }: Frame): unknown {
 /** Passes request frames to a shard's server. @returns the calls that it would execute */
 async function readCalls(frames: readonly Frame[]): Promise<readonly unknown[]> {
   const calls: unknown[] = [];
-  const handlerOf = (method: string) => (request: unknown, deadlineMs: number) => {
-    calls.push({ method, request, deadlineMs });
+  const handlerOf = (method: string) => (request: unknown, deadline: Deadline) => {
+    calls.push({ method, request, deadlineMs: deadline.timeoutMs });
     return new Promise(ignore);
   };
   const handlers = Object.fromEntries(Object.keys(FORMATS).map((one) => [one, handlerOf(one)]));
   const position = { index: 2 ** 40, revision: 0, compactRevision: 0, stateIndex: 0, state: null };
   const local = { handlers: handlers as unknown as Handlers, position: () => position };
-  const session = new ShardServer({ runtime } as unknown as ShardsOptions, local).accept(channel);
+  // The clock is far behind, so that no recorded call has lost time in transit.
+  const early = { ...runtime, monotonicMs: () => -(2 ** 40) };
+  const session = new ShardServer({ runtime: early } as unknown as ShardsOptions, local).accept(
+    channel,
+  );
   for (const { body } of frames) session.onFrame(body);
   await setImmediate();
   return calls;
@@ -107,7 +113,7 @@ async function readResponses(frames: readonly Frame[]): Promise<readonly unknown
   });
   // A link delivers only the responses that it waits for. They name their own method.
   for (let id = 1; id <= CALLS_MAX; id += 1) {
-    link.call("sync", null, { deadlineMs: 0, minIndex: 0 }).then(
+    link.call("sync", null, { deadline: deadlineIn(60_000), minIndex: 0 }).then(
       (response) => seen.push({ id, response }),
       ({ code, message }) => seen.push({ id, code, message }),
     );

@@ -1,7 +1,7 @@
 /** Tests a client that ignores its rate limit. `make bench ONLY=flood` measures the impact. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { REJECTIONS_PER_SECOND } from "../../../node/src/service/limits/clients.ts";
+import { REJECTIONS_PER_SECOND } from "../../../node/src/service/admission/clients.ts";
 import { makeDirectory } from "../../../node/testing/auth/auth.ts";
 import { DEADLINE, everything, rejectionOf, startTarget } from "./target.test-kit.ts";
 

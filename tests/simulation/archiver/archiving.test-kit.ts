@@ -12,6 +12,7 @@ import type {
 import { directoryOf, type LogRange, segmentName } from "../../../node/src/archive/names.ts";
 import { mergeRanges, rangeAt } from "../../../node/src/archive/periods.ts";
 import {
+  Deadline,
   type ReplicaService,
   type Runtime,
   type Storage,
@@ -220,7 +221,10 @@ export class Archiving {
 
   #execute({ nodeProcess, archiver }: Node, action: BackupAction): void {
     nodeProcess.later(0, () => {
-      archiver.execute(action, 1000).catch(tolerate).catch(this.#world.failed);
+      archiver
+        .execute(action, new Deadline(nodeProcess.runtime, 1000))
+        .catch(tolerate)
+        .catch(this.#world.failed);
     });
   }
 

@@ -131,7 +131,10 @@ test("a backup stays restorable when an old and a new leader upload overlapping 
   await cluster.write(3);
   await archive.pass(100);
   await cluster.write(3);
-  await Promise.all([archivers[leader]?.execute("full", 1000), archive.pass(1000)]);
+  await Promise.all([
+    archivers[leader]?.execute("full", archive.cluster.replica(0).deadline(1000)),
+    archive.pass(1000),
+  ]);
   await cluster.write(7);
   await archive.pass(1000);
 
@@ -203,7 +206,10 @@ test("retention doesn't delete a backup that runs for longer than the grace peri
   await archive.pass(10_000);
   const response = Promise.withResolvers<void>();
   archive.onPut = (path) => (path.includes("/parts/") ? response.promise : Promise.resolve());
-  await Promise.all([archiver.execute("full", 10_000), archive.pass(10_000)]);
+  await Promise.all([
+    archiver.execute("full", archive.cluster.replica(0).deadline(10_000)),
+    archive.pass(10_000),
+  ]);
   response.resolve();
   await archive.pass(10_000);
   const { fulls, manifests } = (await archive.list()).home;
@@ -220,7 +226,10 @@ test("a replaced encryption key is needed until its last backup has been deleted
   await archive.pass(300_000);
   archive.keys.retireOlderKeys();
   await archive.pass(120_000);
-  await Promise.all([archiver.execute("full", 10_000), archive.pass(200_000)]);
+  await Promise.all([
+    archiver.execute("full", archive.cluster.replica(0).deadline(10_000)),
+    archive.pass(200_000),
+  ]);
   assert.deepEqual(archiver.status()?.keysNeeded, ["k1", "k2"]);
   await archive.pass(300_000);
   assert.deepEqual(archiver.status()?.keysNeeded, ["k2"]);
@@ -260,7 +269,10 @@ for (const [code, withinMs] of [
     const archiver = archive.start(0, { retentionMs: 0, fullBackupsMin: 2 }, 1000);
     await archive.pass(20_000);
     for (let round = 0; round < 3; round += 1)
-      await Promise.all([archiver.execute("full", 10_000), archive.pass(20_000)]);
+      await Promise.all([
+        archiver.execute("full", archive.cluster.replica(0).deadline(10_000)),
+        archive.pass(20_000),
+      ]);
     const { store } = archive;
     const [put, { size }] = [store.put.bind(store), store.objects];
     const error = new ArchiveError(code, "bucket b: no");
@@ -291,7 +303,10 @@ test("a full backup that doesn't fit into the bucket leaves no parts behind", as
   await archive.pass(20_000);
   const full = new ArchiveError("ENOSPC", "/archive: no space left on device");
   archive.onPut = (path) => (path.includes("/parts/") ? Promise.reject(full) : Promise.resolve());
-  await Promise.all([archiver.execute("full", 10_000), archive.pass(200_000)]);
+  await Promise.all([
+    archiver.execute("full", archive.cluster.replica(0).deadline(10_000)),
+    archive.pass(200_000),
+  ]);
   const { directories } = await archive.store.list("11111111/parts");
   assert.ok(directories.length <= 2, "the first backup, and at most the running one");
 });

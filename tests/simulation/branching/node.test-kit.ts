@@ -159,8 +159,8 @@ export class Node {
       log: { info: this.#log, warn: this.#log },
       driver: () => this.replica,
       port: () => this.service,
-      backup: async (action, deadlineMs) =>
-        JSON.stringify(await this.archiver.execute(action as BackupAction, deadlineMs)),
+      backup: async (action, deadline) =>
+        JSON.stringify(await this.archiver.execute(action as BackupAction, deadline)),
       usage: () => [],
       freeBytes: () => 2 ** 40,
       openSnapshot: () => Promise.reject(new Error("the simulation writes no backup files")),

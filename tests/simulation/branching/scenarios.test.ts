@@ -164,7 +164,7 @@ test("a revision that a leader takes before its archiver starts isn't trusted fo
     const key = Buffer.from(PREFIXES[0]);
     first.record.expect(PREFIXES[0], first.wallMs);
     const put = { type: "put", key, value: key, condition: { type: "none" } } as const;
-    await home.ask(() => home.replica.propose(put, 1000));
+    await home.ask(() => home.replica.propose(put, home.replica.deadline(1000)));
     assert.equal(home.archiver.report()?.limits, undefined);
     await uploaded(stage, first, 0);
     assert.deepEqual(Object.values(home.archiver.report()?.limits ?? {}), [revision]);

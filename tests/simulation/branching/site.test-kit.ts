@@ -219,7 +219,11 @@ export class Site implements NodeSite {
   async execute(action: BackupAction): Promise<BackupStatus | null> {
     const asked = this.#shardNumbers.map(async (shard) => {
       const leader = this.leader(shard);
-      return (await leader?.ask(() => leader.archiver.execute(action, DEADLINE_MS))) ?? null;
+      return (
+        (await leader?.ask(() =>
+          leader.archiver.execute(action, leader.replica.deadline(DEADLINE_MS)),
+        )) ?? null
+      );
     });
     const status = this.#combine(await Promise.all(asked));
     if (action !== "status") this.#world.record(this.name, action, status ? "done" : "failed");
@@ -258,7 +262,7 @@ export class Site implements NodeSite {
     const request = { ranges: [{ start, end: null }], access: "write", writer: WRITER } as const;
     this.record.expect(key, this.wallMs);
     const result = await node.ask(async () =>
-      (node.shards?.port(request) ?? node.service).propose(put, DEADLINE_MS),
+      (node.shards?.port(request) ?? node.service).propose(put, node.replica.deadline(DEADLINE_MS)),
     );
     if (result?.type === "failed") this.record.forget(key);
     if (result?.type !== "put") return false;
@@ -346,7 +350,12 @@ export class Site implements NodeSite {
     const leader = this.leader(shard);
     if (leader === undefined) return;
     const change = { type: "addLearner", ...describeMember(this.#world, host) } as const;
-    await leader.ask(() => leader.replica.admin({ type: "changeMembership", change }, DEADLINE_MS));
+    await leader.ask(() =>
+      leader.replica.admin(
+        { type: "changeMembership", change },
+        leader.replica.deadline(DEADLINE_MS),
+      ),
+    );
     const { configuration, configurationIndex, commitIndex } = leader.replica.status().raft;
     const member = configuration.members.find(({ name }) => name === host);
     if (member === undefined || configurationIndex > commitIndex || this.isDestroyed) return;

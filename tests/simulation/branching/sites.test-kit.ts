@@ -100,12 +100,12 @@ export class Sites {
       const addresses = members.map(({ name, peerAddress }) => ({ name, peerAddress }));
       const shards = [{ clusterId: other.clusterId, members: addresses }];
       const spec = { shards, prefixes: ["p/"], balances: false, retainMs: 0 };
-      await home.ask(() => admin.configure(spec, DEADLINE_MS));
+      await home.ask(() => admin.configure(spec, home.replica.deadline(DEADLINE_MS)));
       return false;
     }
     if (other.replica.status().state.settings.sharding?.owned.length === 1)
       return isSettled(map) && garbage?.length === 0;
-    await home.ask(() => admin.move(fromBound(PREFIXES[1]), 1, DEADLINE_MS));
+    await home.ask(() => admin.move(fromBound(PREFIXES[1]), 1, home.replica.deadline(DEADLINE_MS)));
     return false;
   }
 }

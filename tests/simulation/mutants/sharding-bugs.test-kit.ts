@@ -117,7 +117,7 @@ const orderBugs: readonly Mutant[] = [
     seenIn: ORDER,
     edits: [
       edit("shards/routing/reads.ts", "Math.min(...shards.map(", "Math.max(...shards.map("),
-      edit("shards/routing/reads.ts", "await piece.shard.reach(revision);"),
+      edit("shards/routing/reads.ts", "await piece.shard.reach(revision, deadline);"),
     ],
     caughtBy: violates("past", "closed"),
   },

@@ -17,6 +17,7 @@ import {
   toBound,
   toRevision,
 } from "../../../node/src/kv/index.ts";
+import type { Deadline } from "../../../node/src/replica/index.ts";
 import {
   codeOf,
   type ReplicaPort,
@@ -150,7 +151,10 @@ export class Requests {
     const key = this.#key();
     const start = fromBound(key);
     const floor = this.#oracle.revision;
-    const { record, revision } = await reader(shards, { start, end: null }).get(start, DEADLINE_MS);
+    const { record, revision } = await reader(shards, { start, end: null }).get(
+      start,
+      deadlineOf(shards),
+    );
     this.#oracle.checkHeader(floor, revision);
     this.#oracle.checkGetAt(key, revision, record);
   }
@@ -158,7 +162,10 @@ export class Requests {
   async getPast(shards: Shards): Promise<void> {
     const [key, revision] = [this.#random.pick(KEYS), this.#pastRevision()];
     const start = fromBound(key);
-    const result = await reader(shards, { start, end: null }).getAt(start, revision, "visible");
+    const result = await reader(shards, { start, end: null }).getAt(
+      { key: start, revision, window: "visible" },
+      deadlineOf(shards),
+    );
     if (result.type === "failed") this.#oracle.checkFailure(revision, result.code);
     else
       this.#oracle.checkGetAt(key, revision, result.type === "found" ? result.record : undefined);
@@ -168,8 +175,8 @@ export class Requests {
     const floor = this.#oracle.revision;
     const request = this.#scanRequest(range, null);
     const port = reader(shards, request);
-    await port.readBarrier(DEADLINE_MS);
-    const page = await port.scan(request);
+    await port.readBarrier(deadlineOf(shards));
+    const page = await port.scan(request, deadlineOf(shards));
     assertProperty(page.type === "page", PROPERTIES.linearizable, () => {
       return `a list after revision ${floor} fails at ${page.revision}`;
     });
@@ -180,13 +187,13 @@ export class Requests {
   async listPast(shards: Shards): Promise<void> {
     const revision = this.#pastRevision();
     const request = this.#scanRequest(this.#random.pick(RANGES), revision);
-    const page = await reader(shards, request).scan(request);
+    const page = await reader(shards, request).scan(request, deadlineOf(shards));
     if (page.type === "failed") this.#oracle.checkFailure(revision, page.code);
     else this.#oracle.checkPage(request, page);
   }
 
   async compact(shards: Shards, revision: Revision = this.#pastRevision()): Promise<void> {
-    await writer(shards).propose({ type: "compact", revision }, DEADLINE_MS);
+    await writer(shards).propose({ type: "compact", revision }, deadlineOf(shards));
   }
 
   async grant(shards: Shards): Promise<void> {
@@ -194,11 +201,11 @@ export class Requests {
     // Sometimes reuses a lease ID while other shards still have records of its previous lease.
     const lease = this.#random.chance(0.2) ? this.#lease() : this.#lastLease;
     const grant = { lease, ttlMs: this.#random.integer(100, 1500), owner: "", leasesMax: 1000 };
-    await writer(shards).propose({ type: "grantLease", ...grant }, DEADLINE_MS);
+    await writer(shards).propose({ type: "grantLease", ...grant }, deadlineOf(shards));
   }
 
   async renew(shards: Shards): Promise<void> {
-    await writer(shards).timeToLive({ lease: this.#lease(), renews: true }, DEADLINE_MS);
+    await writer(shards).timeToLive({ lease: this.#lease(), renews: true }, deadlineOf(shards));
   }
 
   /**
@@ -210,7 +217,7 @@ export class Requests {
     const lease = BigInt(this.#lastId) << 32n;
     const port = writer(shards);
     const grant = { type: "grantLease", lease, ttlMs: 2000, owner: "", leasesMax: 1000 } as const;
-    await port.propose(grant, DEADLINE_MS);
+    await port.propose(grant, deadlineOf(shards));
     this.#lastId += 1;
     const [lock, other] = [this.#put(this.#key()), this.#put(this.#key())];
     const operations = [lock, other].map((put) => ({ ...put, lease }));
@@ -219,7 +226,10 @@ export class Requests {
     const revoke = async (): Promise<void> => {
       await sleep(shards.options.runtime, this.#random.integer(0, 20));
       const floor = this.#oracle.revision;
-      const { type, revision } = await port.propose({ type: "revokeLease", lease }, DEADLINE_MS);
+      const { type, revision } = await port.propose(
+        { type: "revokeLease", lease },
+        deadlineOf(shards),
+      );
       if (type === "deleted") this.#oracle.checkHeader(floor, revision);
     };
     const isOwner = { range, target: "lease", operator: "=", operand: lease } as const;
@@ -235,7 +245,7 @@ export class Requests {
       .map((key) => this.#oracle.current(key)?.lease ?? 0n)
       .find((one) => this.#oracle.leases.has(one));
     if (lease !== undefined && this.#random.chance(0.4)) {
-      await writer(shards).propose({ type: "revokeLease", lease }, DEADLINE_MS);
+      await writer(shards).propose({ type: "revokeLease", lease }, deadlineOf(shards));
     } else if (keys.length > 0) {
       await this[this.#random.pick(["put", "span"] as const)](shards, this.#random.pick(keys));
     }
@@ -251,7 +261,7 @@ export class Requests {
     const range = this.#random.pick(RANGES);
     const [deadline, last] = [topology.deadline(forMs), this.#oracle.latest(range)];
     let from = this.#pastRevision();
-    await reader(shards, spanOf(range)).summary();
+    await reader(shards, spanOf(range)).summary(deadlineOf(shards));
     const open = () =>
       new system.shards.Feed(topology, topology.holders(range, from), () => undefined);
     let feed = open();
@@ -298,7 +308,7 @@ export class Requests {
     const id = requestIdOf(command) ?? "";
     const isSentOnce = command.type !== "idempotent";
     const port = writer(shards, ...intervalsOf(command).map(spanOf));
-    const result = await port.propose(command, DEADLINE_MS).catch((error: unknown) => {
+    const result = await port.propose(command, deadlineOf(shards)).catch((error: unknown) => {
       const hasNoEffect = !["", "OUTCOME_UNKNOWN"].includes(codeOf(error));
       if (hasNoEffect && isSentOnce) this.#oracle.decided(id, null);
       throw error;
@@ -310,7 +320,9 @@ export class Requests {
     // If a write over several shards changes nothing, its result is in no log.
     if (isSentOnce && !this.#oracle.isDecided(id)) this.#oracle.decided(id, result);
     const first =
-      result.type === "repeated" ? (await port.idempotencyRecord(result.record))?.result : result;
+      result.type === "repeated"
+        ? (await port.idempotencyRecord(result.record, deadlineOf(shards)))?.result
+        : result;
     if (first !== undefined) this.#oracle.checkResult(id, first);
   }
 
@@ -387,4 +399,8 @@ export class Requests {
   #lease(): bigint {
     return BigInt(Math.max(1, Number(this.#lastLease) - this.#random.integer(0, 3)));
   }
+}
+
+function deadlineOf({ topology }: Shards): Deadline {
+  return topology.deadline(DEADLINE_MS);
 }

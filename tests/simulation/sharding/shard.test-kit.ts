@@ -59,11 +59,15 @@ export function localPort(
 ): ReplicaPort {
   const run = <T>(task: () => T): Promise<T> =>
     new Promise<void>((resolve) => runtime.defer(resolve)).then(task).catch(onError);
-  const port = new LocalReplica(driver, { run } as TaskQueue, { access: "write", guard });
+  const port = new LocalReplica(
+    driver,
+    { runtime, tasks: { run } as TaskQueue },
+    { access: "write", guard },
+  );
   const scan = port.scan.bind(port);
   port.scan = (request) => scan(request).catch(onError);
-  port.get = async (key, deadlineMs) => {
-    await port.readBarrier(deadlineMs);
+  port.get = async (key, deadline) => {
+    await port.readBarrier(deadline);
     const { records, revision } = await port.getMany([key]);
     return { record: records[0], revision };
   };
@@ -158,13 +162,13 @@ export class Shard {
     const { coverage, system } = this.#world;
     const random = this.#random;
     const propose = port.propose.bind(port);
-    port.propose = (command, deadlineMs) => {
+    port.propose = (command, deadline) => {
       const delayed = (delaysMs: readonly number[]) =>
-        sleep(runtime, random.pick(delaysMs)).then(() => propose(command, deadlineMs));
+        sleep(runtime, random.pick(delaysMs)).then(() => propose(command, deadline.restarted()));
       const isCommitPoint =
         command.type === "shard" && ["commit", "handover"].includes(command.step.type);
       const weight = isCommitPoint ? COMMIT_WEIGHT : Number(command.type === "stamped");
-      if (!random.chance(weight * this.mishapChance)) return propose(command, deadlineMs);
+      if (!random.chance(weight * this.mishapChance)) return propose(command, deadline);
       coverage.count(`fault mishap of a ${isCommitPoint ? "commit point" : "stamp"}`);
       if (isCommitPoint) return delayed(COMMIT_DELAYS_MS);
       const code = random.pick(["OVERLOADED", "OUTCOME_UNKNOWN"] as const);

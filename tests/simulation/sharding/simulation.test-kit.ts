@@ -5,7 +5,7 @@
  */
 import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardStep } from "../../../node/src/kv/index.ts";
-import { isSettled } from "../../../node/src/shards/index.ts";
+import { isSettled, READ_MS } from "../../../node/src/shards/index.ts";
 import { EVERYTHING } from "../../../node/testing/mvcc/state.ts";
 import { Archiving } from "../archiver/archiving.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
@@ -224,7 +224,12 @@ export class ShardedSimulation {
     for (const { model, serving } of shards) {
       for (const node of serving) {
         await this.#requireSuccess(() =>
-          workload.send("scan", ({ options: setup }) => setup.port(null).scan(EVERYTHING), [node]),
+          workload.send(
+            "scan",
+            ({ options: setup, topology }) =>
+              setup.port(null).scan(EVERYTHING, topology.deadline(READ_MS)),
+            [node],
+          ),
         );
         model.checkState({
           reader: node.shards.options.driver().reader,

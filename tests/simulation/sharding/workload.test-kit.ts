@@ -59,14 +59,16 @@ export class Workload {
     for (const forMs of [100, 2000])
       every(100_000, "watch", (shards) => requests.watch(shards, forMs));
     every(random.pick([500_000, 4_000_000]), "compact", (shards) => requests.compact(shards));
-    every(50_000, "move", ({ admin }) =>
+    every(50_000, "move", ({ admin, topology }) =>
       admin.move(
         fromBound(random.pick(MOVED_PREFIXES)),
         random.pick(this.#shards).number,
-        DEADLINE_MS,
+        topology.deadline(DEADLINE_MS),
       ),
     );
-    every(random.pick([300_000, 3_000_000]), "cancel", ({ admin }) => admin.cancel(DEADLINE_MS));
+    every(random.pick([300_000, 3_000_000]), "cancel", ({ admin, topology }) =>
+      admin.cancel(topology.deadline(DEADLINE_MS)),
+    );
     // Pause the store as a backup does, whose coordinator then dies.
     if (random.chance(0.3))
       every(
@@ -86,7 +88,9 @@ export class Workload {
   configure(count: number): Promise<boolean> {
     const shards = this.#shards.slice(1, count).map(({ address }) => address);
     const spec = { shards, prefixes: ["p/"], balances: this.#random.chance(0.5), retainMs: 0 };
-    return this.send("configure", ({ admin }) => admin.configure(spec, DEADLINE_MS));
+    return this.send("configure", ({ admin, topology }) =>
+      admin.configure(spec, topology.deadline(DEADLINE_MS)),
+    );
   }
 
   /** Checks liveness through a node: writes to every directory, then lists and watches. */

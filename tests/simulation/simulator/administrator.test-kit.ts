@@ -163,7 +163,7 @@ export class Administrator {
     nodeProcess.run(() => {
       const { replica } = nodeProcess;
       if (replica === null) return;
-      const response = replica.admin(request, DEADLINE_MS).then(
+      const response = replica.admin(request, replica.deadline(DEADLINE_MS)).then(
         () => end("done"),
         (error: unknown) => end(reasonOf(error)),
       );

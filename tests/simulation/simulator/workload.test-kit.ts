@@ -84,7 +84,7 @@ class RepeatedWrites {
   async #propose({ replica }: NodeProcess, { command, asked }: RepeatedWrite): Promise<boolean> {
     if (replica === null) return false;
     try {
-      const result = await replica.propose(command, DEADLINE_MS);
+      const result = await replica.propose(command, replica.deadline(DEADLINE_MS));
       const isRepeated = result.type === "repeated";
       const first = isRepeated ? replica.reader.idempotencyRecord(result.record)?.result : result;
       if (first === undefined) throw new Error("a repeated command has no record");
@@ -219,7 +219,7 @@ export class Workload {
     this.#watch(nodeProcess, done, (end) => {
       const { replica } = nodeProcess;
       if (replica === null) return;
-      const response = replica.propose(command, DEADLINE_MS).then(
+      const response = replica.propose(command, replica.deadline(DEADLINE_MS)).then(
         (result) => {
           history.wrote(asked, command, result);
           end(true);
@@ -255,7 +255,7 @@ export class Workload {
       return;
     }
     this.#watch(nodeProcess, done, (end) => {
-      const response = replica.readBarrier(DEADLINE_MS).then(
+      const response = replica.readBarrier(replica.deadline(DEADLINE_MS)).then(
         () => (nodeProcess.isAlive ? this.#serveRead(nodeProcess, asked) : undefined),
         (error: unknown) => {
           coverage.count(`read ended ${codeOf(error)}`);

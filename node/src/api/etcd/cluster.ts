@@ -28,8 +28,7 @@ import {
 import { ApiError, type Identity, LOGIN_BYTES_MAX } from "../../service/index.ts";
 import {
   type Call,
-  callerOf,
-  clientLeftError,
+  contextOf,
   ETCD_VERSION,
   etcdErrors,
   type Method,
@@ -38,11 +37,11 @@ import {
 import { fromRevision, toHeader } from "./keys.ts";
 
 function headerOf(call: Call) {
-  return toHeader(call.service.gate.positionFor(callerOf(call)));
+  return toHeader(call.service.gate.positionFor(contextOf(call)));
 }
 
 function status(_: StatusRequest, call: Call): StatusResponse {
-  const position = call.service.gate.positionFor(callerOf(call));
+  const position = call.service.gate.positionFor(contextOf(call));
   const { stateBytes, leaderId, commitIndex, appliedIndex, term, isLearner } = position;
   const bytes = BigInt(stateBytes);
   return {
@@ -62,8 +61,8 @@ function status(_: StatusRequest, call: Call): StatusResponse {
 }
 
 async function listMembers(request: MemberListRequest, call: Call): Promise<MemberListResponse> {
-  if (request.linearizable) await call.service.gate.confirmMembers(callerOf(call));
-  const members = await call.service.etcdMembers.list(callerOf(call));
+  if (request.linearizable) await call.service.gate.confirmMembers(contextOf(call));
+  const members = await call.service.etcdMembers.list(contextOf(call));
   return {
     header: headerOf(call),
     members: members.map(({ id, name, role, peerAddress, etcdUrls }) => ({
@@ -80,21 +79,19 @@ async function moveLeader(
   { targetID }: MoveLeaderRequest,
   call: Call,
 ): Promise<MoveLeaderResponse> {
-  await call.service.cluster.transfer(callerOf(call), String(targetID));
+  await call.service.cluster.transfer(contextOf(call), String(targetID));
   return { header: headerOf(call) };
 }
 
 /** Implements etcd's `Maintenance/Hash`: returns the hash of this node's applied state. */
 function hash(_: unknown, call: Call) {
-  const found = call.service.maintenance.hash(callerOf(call));
+  const found = call.service.maintenance.hash(contextOf(call));
   return { header: headerOf(call), hash: Number.parseInt(found.hash, 16) };
 }
 
 async function hashKeys({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
   const asked = revision > 0n ? fromRevision(revision) : null;
-  const found = await call.service.maintenance.hashAt(callerOf(call), asked, () => {
-    if (call.client.destroyed) throw clientLeftError();
-  });
+  const found = await call.service.maintenance.hashAt(contextOf(call), asked);
   return {
     header: headerOf(call),
     hash: found.hash,
@@ -149,7 +146,7 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
     [AlarmRequest, AlarmResponse],
     // `etcdctl endpoint health` reads one key and the alarms, so this is where it sees other shards.
     async (_, call) => {
-      await call.service.gate.checkShards(callerOf(call));
+      await call.service.gate.checkShards(contextOf(call));
       return { header: headerOf(call), alarms: [] };
     },
     forClients,

@@ -3,7 +3,7 @@ import type { KeyValue } from "@kvcluster/protocol/etcd";
 import { Empty, ImportProgress, ImportRequest } from "@kvcluster/protocol/etcd-import";
 import { type ImportedChange, type ImportStep, toRevision } from "../../kv/index.ts";
 import { ApiError } from "../../service/index.ts";
-import { type Call, callerOf, type Methods, unary } from "../rpc/index.ts";
+import { type Call, contextOf, type Methods, unary } from "../rpc/index.ts";
 import { fromInt64 } from "./keys.ts";
 
 /** Largest revision or other number that an import accepts, leaving room for later writes. */
@@ -53,7 +53,7 @@ function toStep({ step }: ImportRequest): ImportStep {
 
 async function apply(request: ImportRequest, call: Call): Promise<object> {
   const { run, sequence } = request;
-  await call.service.imports.apply(callerOf(call), {
+  await call.service.imports.apply(contextOf(call), {
     type: "import",
     run,
     sequence: toNumber(sequence),
@@ -63,7 +63,7 @@ async function apply(request: ImportRequest, call: Call): Promise<object> {
 }
 
 async function progress(_: object, call: Call): Promise<ImportProgress> {
-  const { revision, state } = await call.service.imports.progress(callerOf(call));
+  const { revision, state } = await call.service.imports.progress(contextOf(call));
   return {
     storeRevision: BigInt(revision),
     source: state?.source ?? "",

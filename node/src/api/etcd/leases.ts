@@ -16,7 +16,7 @@ import {
 import { ApiError, type Position, toApiError } from "../../service/index.ts";
 import {
   type Call,
-  callerOf,
+  contextOf,
   GrpcError,
   type Method,
   statusCodes,
@@ -89,7 +89,7 @@ const UNCHARGED_RENEWALS = 32;
 const LISTED_LEASE_BYTES = 80;
 
 function positionOf(call: Call): Position {
-  return call.service.gate.positionFor(callerOf(call));
+  return call.service.gate.positionFor(contextOf(call));
 }
 
 function toSeconds(ms: number): bigint {
@@ -102,12 +102,12 @@ async function grant(request: LeaseGrantRequest, call: Call): Promise<LeaseGrant
   }
   const seconds = request.TTL < SECONDS_MIN ? SECONDS_MIN : request.TTL;
   const wanted = request.ID === 0n ? null : fromInt64(request.ID);
-  const id = await call.service.leases.grant(callerOf(call), wanted, Number(seconds) * 1000);
+  const id = await call.service.leases.grant(contextOf(call), wanted, Number(seconds) * 1000);
   return { header: toHeader(positionOf(call)), ID: toInt64(id), TTL: seconds, error: "" };
 }
 
 async function revoke({ ID }: LeaseRevokeRequest, call: Call): Promise<LeaseRevokeResponse> {
-  const { revision } = await call.service.leases.revoke(callerOf(call), fromInt64(ID));
+  const { revision } = await call.service.leases.revoke(contextOf(call), fromInt64(ID));
   // Report the revision that deleted the lease's keys, even if later ones exist.
   return { header: toHeader({ ...positionOf(call), revision }) };
 }
@@ -183,17 +183,17 @@ async function renewBatches(
     return isCharged;
   };
   for await (const batch of inBatches(requests, RENEWALS_PER_BATCH_MAX, hold)) {
-    const caller = callerOf(call);
+    const context = contextOf(call);
     const admitted = batch.filter(({ ID }) => late.admit(ID));
     const ids = admitted.map(({ ID }) => fromInt64(ID));
     const { remainingMs, revision } = await call.service.leases
-      .renewAll(caller, ids)
+      .renewAll(context, ids)
       .catch(async (error: unknown) => {
         // If the client has no write permission, report all of its leases as missing.
         if (!(error instanceof ApiError && error.code === "FORBIDDEN")) throw error;
-        return { ...(await call.service.gate.newestPositionFor(caller)), remainingMs: [] };
+        return { ...(await call.service.gate.newestPositionFor(context)), remainingMs: [] };
       });
-    const header = toHeader({ ...call.service.gate.positionFor(caller), revision });
+    const header = toHeader({ ...call.service.gate.positionFor(context), revision });
     for (const [at, { ID }] of admitted.entries()) {
       const result = remainingMs[at] ?? 0;
       const respond = (ms: number): Promise<void> => send({ header, ID, TTL: toSeconds(ms) });
@@ -215,7 +215,7 @@ async function timeToLive(
   const about = { ID, keys: [] };
   try {
     const { ttlMs, remainingMs, keys } = await call.service.leases.get(
-      callerOf(call),
+      contextOf(call),
       fromInt64(ID),
       { withKeys },
     );
@@ -237,7 +237,9 @@ async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesRespo
   const leases: { readonly ID: bigint }[] = [];
   let from = 1n;
   while (!call.client.destroyed) {
-    const page = await call.service.leases.list(callerOf(call), from, LEASES_PER_PAGE);
+    // Each further page gets the whole timeout.
+    const context = leases.length === 0 ? contextOf(call) : call.admitted.context(call.timeoutMs);
+    const page = await call.service.leases.list(context, from, LEASES_PER_PAGE);
     for (const { id } of page) leases.push({ ID: toInt64(id) });
     const last = page.at(-1);
     if (last === undefined || page.length < LEASES_PER_PAGE) break;

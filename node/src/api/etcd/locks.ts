@@ -15,16 +15,10 @@ import {
   UnlockRequest,
   UnlockResponse,
 } from "@kvcluster/protocol/etcd-locks";
-import {
-  type ClientOperation,
-  type Holder,
-  ifCreatedAt,
-  type Waiter,
-} from "../../service/index.ts";
+import { type ClientOperation, type Holder, ifCreatedAt } from "../../service/index.ts";
 import {
   type Call,
-  callerOf,
-  clientLeftError,
+  contextOf,
   GrpcError,
   type Method,
   statusCodes,
@@ -38,21 +32,15 @@ const DEFAULT_TTL_MS = 60_000;
 
 /** Returns a response header builder. It skips the token check, as the call already ran. */
 function headersOf(call: Call): (revision: number) => ResponseHeader {
-  const caller = callerOf(call);
-  return (revision) => toHeader({ ...call.service.gate.positionFor(caller), revision });
-}
-
-function waiterOf(call: Call): Waiter {
-  const left = new AbortController();
-  void call.client.whenClosed().then(() => left.abort(clientLeftError()));
-  return { caller: () => callerOf(call), signal: left.signal };
+  const context = contextOf(call);
+  return (revision) => toHeader({ ...call.service.gate.positionFor(context), revision });
 }
 
 async function acquire({ name, lease: given }: LockRequest, value: Uint8Array | null, call: Call) {
   const { leases, locks } = call.service;
   const headerAt = headersOf(call);
-  const lease = fromInt64(given) || (await leases.grant(callerOf(call), null, DEFAULT_TTL_MS));
-  const { revision, ...entry } = await locks.acquire(waiterOf(call), { name, lease, value });
+  const lease = fromInt64(given) || (await leases.grant(contextOf(call), null, DEFAULT_TTL_MS));
+  const { revision, ...entry } = await locks.acquire(() => contextOf(call), { name, lease, value });
   return { ...entry, lease: toInt64(lease), header: headerAt(revision) };
 }
 
@@ -64,7 +52,7 @@ async function lock(request: LockRequest, call: Call): Promise<LockResponse> {
 async function unlock({ key }: UnlockRequest, call: Call): Promise<UnlockResponse> {
   const headerAt = headersOf(call);
   const write = { type: "delete", key, condition: { type: "none" } } as const;
-  return { header: headerAt((await call.service.keys.write(callerOf(call), write)).revision) };
+  return { header: headerAt((await call.service.keys.write(contextOf(call), write)).revision) };
 }
 
 async function campaign(request: CampaignRequest, call: Call): Promise<CampaignResponse> {
@@ -78,7 +66,7 @@ function toLeader({ holder, revision }: Holder, call: Call): LeaderResponse {
 }
 
 async function findLeader({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> {
-  return toLeader(await call.service.locks.holderOf(callerOf(call), name, null), call);
+  return toLeader(await call.service.locks.holderOf(contextOf(call), name, null), call);
 }
 
 /** Runs an election operation, such as resigning, only if the leader's key still exists. */
@@ -97,7 +85,7 @@ async function asLeader(
     success: [operation(key)],
   };
   return await call.service.transactions.run(
-    callerOf(call),
+    contextOf(call),
     transaction,
     async ({ succeeded, revision }) => ({ succeeded, header: headerAt(revision) }),
   );
@@ -109,8 +97,10 @@ async function observe(
   call: Call,
 ): Promise<void> {
   for await (const { name } of requests) {
-    await call.service.locks.observe(waiterOf(call), name, (leader) =>
-      send(toLeader(leader, call)),
+    await call.service.locks.observe(
+      () => contextOf(call),
+      name,
+      (leader) => send(toLeader(leader, call)),
     );
   }
 }

@@ -20,7 +20,7 @@ import {
   withRole,
   withUser,
 } from "../../service/index.ts";
-import { type Call, callerOf, etcdError, etcdErrors, type Methods, unary } from "../rpc/index.ts";
+import { type Call, contextOf, etcdError, etcdErrors, type Methods, unary } from "../rpc/index.ts";
 import { toHeader } from "./keys.ts";
 
 type Request<M> = M extends Message<infer T> ? T : never;
@@ -31,7 +31,7 @@ const { READ, WRITE, READWRITE } = auth.Permission_Type;
 const NO_KEY = new Uint8Array(0);
 
 function headed(call: Call) {
-  return { header: toHeader(call.service.gate.positionFor(callerOf(call))) };
+  return { header: toHeader(call.service.gate.positionFor(contextOf(call))) };
 }
 
 /** Makes a change. The header is built first, as the change may end the caller's own access. */
@@ -41,7 +41,7 @@ async function change(
   edit: (directory: Directory) => Directory,
 ) {
   const response = headed(call);
-  await call.service.users.change(callerOf(call), { action, about, edit });
+  await call.service.users.change(contextOf(call), { action, about, edit });
   return response;
 }
 
@@ -50,7 +50,7 @@ async function hashesOf(
   { password, hashedPassword }: Request<typeof auth.AuthUserChangePasswordRequest>,
   call: Call,
 ): Promise<readonly string[]> {
-  if (password !== "") return [await call.service.users.hash(callerOf(call), password)];
+  if (password !== "") return [await call.service.users.hash(contextOf(call), password)];
   if (hashedPassword === "") return [];
   const hash = Buffer.from(hashedPassword, "base64").toString("latin1");
   if (PASSWORD_HASH_PATTERN.test(hash) || BCRYPT_HASH_PATTERN.test(hash)) return [hash];
@@ -168,28 +168,28 @@ function revokePermission(
 }
 
 async function readUser({ name }: Request<typeof auth.AuthUserGetRequest>, call: Call) {
-  const { roles } = await call.service.users.user(callerOf(call), name);
+  const { roles } = await call.service.users.user(contextOf(call), name);
   return { ...headed(call), roles: [...roles] };
 }
 
 async function readRole({ role }: Request<typeof auth.AuthRoleGetRequest>, call: Call) {
-  const found = await call.service.users.role(callerOf(call), role);
+  const found = await call.service.users.role(contextOf(call), role);
   return { ...headed(call), perm: permissionsOf(found).map(toPermission) };
 }
 
 async function listUsers(_: unknown, call: Call) {
-  const { users } = await call.service.users.all(callerOf(call));
+  const { users } = await call.service.users.all(contextOf(call));
   return { ...headed(call), users: users.map(({ name }) => name) };
 }
 
 async function listRoles(_: unknown, call: Call) {
-  const { roles } = await call.service.users.all(callerOf(call));
+  const { roles } = await call.service.users.all(contextOf(call));
   return { ...headed(call), roles: roles.map(({ name }) => name) };
 }
 
 /** Changes nothing. `etcdctl auth enable` grants the root role when it gets this error. */
 async function enable(_: unknown, call: Call) {
-  const root = findUser(await call.service.users.all(callerOf(call)), ROOT_USER);
+  const root = findUser(await call.service.users.all(contextOf(call)), ROOT_USER);
   if (root?.roles.includes(ROOT_ROLE) === false) throw etcdError(etcdErrors.noRootRole);
   return headed(call);
 }

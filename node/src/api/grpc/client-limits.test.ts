@@ -16,7 +16,7 @@ import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { makeEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { ISSUER, makeDirectory } from "../../../testing/auth/auth.ts";
-import { REJECTIONS_PER_SECOND } from "../../service/limits/clients.ts";
+import { REJECTIONS_PER_SECOND } from "../../service/admission/clients.ts";
 
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits) {

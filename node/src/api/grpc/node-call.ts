@@ -121,7 +121,7 @@ export function toCall({ service, limits, timeouts }: Shared, request: Request):
   const { requestDefaultMs, requestMaxMs } = timeouts;
   // Each request within a long-lived stream gets the default timeout, not the stream's deadline.
   const askedMs = rules.isOpenEnded ? null : readTimeout(headers);
-  const deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
+  const timeoutMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
   return {
     service,
     limits,
@@ -129,7 +129,8 @@ export function toCall({ service, limits, timeouts }: Shared, request: Request):
     client,
     admitted: client.admitted,
     needsLeader: (headers.get("hasleader") ?? headers.get("grpc-metadata-hasleader")) === "true",
-    deadlineMs,
-    longDeadlineMs: askedMs === null ? requestMaxMs : deadlineMs,
+    timeoutMs,
+    timeoutStart: rules.isOpenEnded ? "step" : askedMs === null ? "request" : "call",
+    longTimeoutMs: askedMs === null ? requestMaxMs : timeoutMs,
   };
 }

@@ -104,13 +104,14 @@ export class Exchange implements CallSource {
   index = -1;
   readonly authorization: string | undefined;
   readonly certificate: ClientCertificate | null;
+  /** The earliest monotonic time at which the request's first bytes may have reached this machine. */
+  readonly arrivedAtMs: number;
   readonly admitted: AdmittedCall;
   readonly socket: Socket;
   readonly #options: ExchangeOptions;
   readonly #request: RawExchange["request"];
   readonly #response: RawExchange["response"];
   #startedAt = performance.now();
-  readonly #waitedMs: number;
   #ended = false;
   /** Whether the connection closes after this response. */
   #isLast = false;
@@ -127,7 +128,7 @@ export class Exchange implements CallSource {
     this.socket = raw.socket;
     this.#request = raw.request;
     this.#response = raw.response;
-    this.#waitedMs = options.waitedMs(this.#startedAt, raw.socket);
+    this.arrivedAtMs = this.#startedAt - options.waitedMs(this.#startedAt, raw.socket);
     const { headers: given } = raw.request;
     this.authorization = given.authorization;
     const needsToken = given.authorization !== undefined || isFromBrowser(given);
@@ -151,11 +152,6 @@ export class Exchange implements CallSource {
 
   evict(): void {
     this.socket.destroy();
-  }
-
-  /** Returns an upper bound on the time since the request's first bytes reached this machine. */
-  sinceArrivalMs(): number {
-    return performance.now() - this.#startedAt + this.#waitedMs;
   }
 
   /** Sends a response. Never throws. */

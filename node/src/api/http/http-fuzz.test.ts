@@ -259,9 +259,9 @@ function keepAlive(api: TestApi): void {
   api.node.drain = async () => {};
   const { memory } = api.node;
   const admin = memory.admin.bind(memory);
-  memory.admin = async (request, deadlineMs) => {
+  memory.admin = async (request, deadline) => {
     const isOwn = request.type === "changeMembership" && request.change.type === "remove";
-    return isOwn ? memory.store.summary.appliedIndex : admin(request, deadlineMs);
+    return isOwn ? memory.store.summary.appliedIndex : admin(request, deadline);
   };
 }
 

@@ -53,7 +53,7 @@ test("a public route has no access to data, and no route is declared twice", asy
     access: "public",
     mutates: false,
     schema: { summary: "", response: {} },
-    handler: async ({ caller, service }) => jsonResponse(await service.cluster.status(caller)),
+    handler: async ({ context, service }) => jsonResponse(await service.cluster.status(context)),
   });
   const server = new ApiServer({ ...api.setup, routes: [open] });
   const headers = { authorization: api.bearer() };

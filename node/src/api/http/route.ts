@@ -6,7 +6,7 @@
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import Type, { type Static, type TProperties, type TSchema, type TUnsafe } from "typebox";
 import type { LimitsConfig } from "../../config/index.ts";
-import type { Access, AdmittedCall, Caller, MethodRules, Service } from "../../service/index.ts";
+import type { Access, AdmittedCall, Context, MethodRules, Service } from "../../service/index.ts";
 import { type BodyRules, bodyBytesMax } from "./request/body.ts";
 import { deadlineHeaders, deadlineParameters, elapsedHeaders } from "./request/deadline.ts";
 import { type Fields, type FieldsSchema, headersCheck, isBinary } from "./request/validation.ts";
@@ -16,7 +16,7 @@ export type QueryOf<P extends TProperties> = { readonly [Name in keyof P]?: Stat
 
 /** A complete request that matches its route's schema. */
 export interface Call<Query = Fields, Body = unknown> {
-  readonly caller: Caller;
+  readonly context: Context;
   /** The request's caller and rate limit state. Absent if another node forwarded the request. */
   readonly admitted?: AdmittedCall;
   readonly service: Service;

@@ -37,7 +37,7 @@ export function shardRoute<Query extends TProperties, Body>(
 
 async function forward(
   { method, url, mutates }: Route,
-  { service, caller, headers, params, query, body }: Call<{ readonly shard?: number }>,
+  { service, context, headers, params, query, body }: Call<{ readonly shard?: number }>,
 ): Promise<Response | null> {
   const { shard } = query;
   if (shard === undefined) {
@@ -48,7 +48,7 @@ async function forward(
   }
   const forwarded: Forwarded = { method, url, params, query, body };
   const request = { shard, mutates, body: Buffer.from(JSON.stringify(forwarded)) };
-  const response = await service.forwarding.forward(caller, request);
+  const response = await service.forwarding.forward(context, request);
   return response && { ...response, type: "plain", headers: jsonHeaders };
 }
 
@@ -58,14 +58,14 @@ export function serveForwarded(
   routes: readonly Route[],
   limits: LimitsConfig,
 ): void {
-  service.forwarding.serve(async (caller, request) => {
+  service.forwarding.serve(async (context, request) => {
     const { method, url, params, query, body }: Forwarded = JSON.parse(
       new TextDecoder().decode(request),
     );
-    const context = { caller, service, limits };
+    const common = { context, service, limits };
     const response = await routes
       .find((one) => one.method === method && one.url === url)
-      ?.handleHere?.({ ...context, headers: {}, key: null, params, query, body });
+      ?.handleHere?.({ ...common, headers: {}, key: null, params, query, body });
     if (response?.type !== "plain") {
       throw new ApiError("UPGRADE_PENDING", `it doesn't serve ${method} ${url} for other nodes`);
     }

@@ -5,7 +5,7 @@
 
 export { type Encoded, embed, LargeResponse } from "./large-response.ts";
 export type { Call, Client, Messages, Meter, Method, Methods } from "./method.ts";
-export { callerOf, ETCD_VERSION, SMALL_RESPONSE_BYTES, streaming, unary } from "./method.ts";
+export { contextOf, ETCD_VERSION, SMALL_RESPONSE_BYTES, streaming, unary } from "./method.ts";
 export { allocateMessage } from "./slab.ts";
 export {
   clientLeftError,

@@ -6,7 +6,7 @@ import {
   type Access,
   type AdmittedCall,
   ApiError,
-  type Caller,
+  type Context,
   type MethodRules,
   type Service,
 } from "../../service/index.ts";
@@ -47,13 +47,18 @@ export interface Call {
   readonly limits: LimitsConfig;
   /** The call's admission record: its caller's identity, reserved memory and rate limits. */
   readonly admitted: AdmittedCall;
-  readonly peer: Caller["peer"];
+  readonly peer: Context["peer"];
   /** Whether the client wants its call to fail without a leader (etcd's `WithRequireLeader`). */
   readonly needsLeader: boolean;
   /** The timeout of each request of the call. */
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
+  /**
+   * When that timeout starts: with the call if the client has set it, and otherwise when the request
+   * has arrived in full. A call that has no time limit gets it again for each step.
+   */
+  readonly timeoutStart: "call" | "request" | "step";
   /** The timeout for slow operations: the client's deadline if set, or else the node's maximum. */
-  readonly longDeadlineMs: number;
+  readonly longTimeoutMs: number;
   readonly client: Client;
 }
 
@@ -116,9 +121,14 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array, { holds }: Declaration)
   }
 }
 
-/** Rechecks a call's credentials, and returns its caller for one request. @throws ApiError */
-export function callerOf({ admitted, deadlineMs }: Call): Caller {
-  return admitted.caller(Math.max(1, deadlineMs - admitted.waitedMs));
+/** Rechecks a call's credentials, and returns its context for one request. @throws ApiError */
+export function contextOf(call: Call, timeoutMs: number = call.timeoutMs): Context {
+  const { admitted, timeoutStart } = call;
+  if (timeoutStart === "step") return admitted.context(timeoutMs);
+  return admitted.context(
+    timeoutMs,
+    timeoutStart === "call" ? admitted.openedAtMs : admitted.receivedAtMs,
+  );
 }
 
 /** Size up to which a response reserves no memory. The limit on calls bounds such responses. */

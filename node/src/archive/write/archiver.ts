@@ -4,7 +4,7 @@
  */
 import type { RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
 import { type ArchiveState, type ClusterSettings, isSharded } from "../../kv/index.ts";
-import { Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
+import { type Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
 import { createId, directoryOf, termOfWriter } from "../names.ts";
 import { Leadership, POLL_MS } from "./leadership.ts";
 import { keysNeeded } from "./needed-keys.ts";
@@ -92,16 +92,16 @@ export class Archiver {
   }
 
   /** Runs an action. All are idempotent. @throws ReplicaError NO_LEADER if not the leader */
-  async execute(action: BackupAction, deadlineMs: number): Promise<ShardReport> {
+  async execute(action: BackupAction, deadline: Deadline): Promise<ShardReport> {
     const { replica } = this.#setup;
     if (action === "demote")
-      await replica.propose({ type: "archive", step: { type: action } }, deadlineMs);
-    else await replica.readBarrier(deadlineMs);
+      await replica.propose({ type: "archive", step: { type: action } }, deadline);
+    else await replica.readBarrier(deadline);
     this.#tick();
     const leadership = this.#leadership;
     if (action === "flush") leadership?.requestFlush();
     if (action === "full") leadership?.requestFull();
-    if (action === "promote") await this.#cancelDemotion(deadlineMs);
+    if (action === "promote") await this.#cancelDemotion(deadline);
     if (action === "forcePromote") await this.#forcePromotion();
     if (action === "branch" && leadership?.tenure.isConfirmed)
       await leadership.tenure.branch("the archive has a history that another shard lacks");
@@ -159,7 +159,7 @@ export class Archiver {
    * Makes a demoted (read-only) store writable again. That happens only once the cancellation is
    * archived, possibly after the deadline, because a standby may take over until then.
    */
-  async #cancelDemotion(deadlineMs: number): Promise<void> {
+  async #cancelDemotion(deadline: Deadline): Promise<void> {
     const { replica, runtime, destination } = this.#setup;
     const settings = (): ClusterSettings => replica.status().state.settings;
     if (settings().demotedAt === undefined) return;
@@ -169,10 +169,10 @@ export class Archiver {
     if (archive === undefined || isCopy) return await this.#forcePromotion();
     if (destination === null || this.#leadership?.tenure.rejection) return;
     // Leave a quarter of the deadline for the response to reach the client.
-    const deadline = new Deadline(runtime, deadlineMs * 0.75);
+    const patience = deadline.within(0.75 * deadline.leftMs);
     const cancellation = createId(runtime.wallMs(), () => runtime.random());
-    await replica.propose({ type: "archive", step: { type: "cancel", cancellation } }, deadlineMs);
-    while (demotionOf(settings()) === "canceling" && !deadline.hasPassed)
+    await replica.propose({ type: "archive", step: { type: "cancel", cancellation } }, deadline);
+    while (demotionOf(settings()) === "canceling" && !patience.hasPassed)
       await sleep(runtime, POLL_MS);
   }
 

@@ -4,7 +4,7 @@
  */
 import type { BackupProblem, ShardBackupStatus } from "@kvcluster/protocol";
 import { type ArchiveState, isSharded } from "../../kv/index.ts";
-import { sleep, tolerate } from "../../replica/index.ts";
+import { Deadline, sleep, tolerate } from "../../replica/index.ts";
 import type { Catalog } from "../catalog.ts";
 import { lastTestOf } from "../markers.ts";
 import { createId, type FullBackup, fullPath, type Marker } from "../names.ts";
@@ -398,7 +398,7 @@ export class Leadership {
     const catalog = await this.inventory.scan();
     this.#lost.check(catalog, expected);
     uploader.recheck();
-    await replica.readBarrier(PROPOSAL_MS);
+    await replica.readBarrier(new Deadline(this.#setup.runtime, PROPOSAL_MS));
     this.#checkLeader();
     await this.tenure.check(catalog);
     const isOutOfSpace = this.#isOutOfSpace();

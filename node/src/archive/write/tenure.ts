@@ -39,8 +39,8 @@ const SHARDS_POLL_MS = 100;
 /** How long shard 0 waits for the other shards' claims, which saves two markers for each. */
 const SHARDS_WAIT_MS = 1500;
 
-export function propose({ replica }: ArchiverSetup, step: ArchiveStep): Promise<unknown> {
-  return replica.propose({ type: "archive", step }, PROPOSAL_MS);
+export function propose({ replica, runtime }: ArchiverSetup, step: ArchiveStep): Promise<unknown> {
+  return replica.propose({ type: "archive", step }, new Deadline(runtime, PROPOSAL_MS));
 }
 
 /** Proposes a log entry that starts the next backup history (timeline), before any upload. */
@@ -182,7 +182,7 @@ export class Tenure {
     let decision = this.#decide(tail);
     if (decision.type !== "continue") {
       // Confirm leadership before acting, or a deposed leader would see its successor as a rival.
-      await this.#setup.replica.readBarrier(PROPOSAL_MS);
+      await this.#setup.replica.readBarrier(new Deadline(this.#setup.runtime, PROPOSAL_MS));
       decision = this.#decide(tail);
     }
     if (decision.type === "demote") {

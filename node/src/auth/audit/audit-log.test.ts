@@ -11,6 +11,7 @@ import {
   putOf,
   requestsIn,
 } from "../../../testing/auth/audit-log.ts";
+import { deadlineIn } from "../../runtime/index.ts";
 import { AuditFileError } from "./audit-file.ts";
 import { ROOM_CHECK_MS } from "./audit-log.ts";
 import { type AuditOutput, STALL_SECONDS } from "./chain-writer.ts";
@@ -178,7 +179,7 @@ test("in `block` mode, a client that floods the audit log is rejected before oth
   disk.isFull = false;
   const log = audit.make(output, { whenFull: "block" });
   const reserve = async (subject: string) =>
-    await log.reserve(clientOf(subject), QUEUE_BYTES_MAX / 16, 0);
+    await log.reserve(clientOf(subject), QUEUE_BYTES_MAX / 16, deadlineIn(0));
   const held = await Promise.all(Array.from({ length: 7 }, () => reserve("flooder")));
   await assert.rejects(reserve("flooder"), { code: "OVERLOADED", message: /this client's/ });
   for (let i = 0; i < 7; i += 1) log.recordRead(clientOf("reader"), large);
@@ -199,7 +200,11 @@ test('even in "drop" mode, a write waits for room in the audit queue as long as 
   disk.isFull = false;
   const log = audit.make(output);
   const change = async (): Promise<void> => {
-    const reservation = await log.reserve(actor, QUEUE_BYTES_MAX / 16, 100 * ROOM_CHECK_MS);
+    const reservation = await log.reserve(
+      actor,
+      QUEUE_BYTES_MAX / 16,
+      deadlineIn(100 * ROOM_CHECK_MS),
+    );
     reservation.record(large);
     reservation.release();
   };
@@ -269,7 +274,7 @@ test("namespaces with the same subject have their own names and shares of the qu
   });
   const [red, blue] = [inNamespace("red/"), inNamespace("blue/")];
   const reserves = async (client: typeof red): Promise<boolean> => {
-    const reservation = log.reserve(client, QUEUE_BYTES_MAX / 64, 0);
+    const reservation = log.reserve(client, QUEUE_BYTES_MAX / 64, deadlineIn(0));
     if (!(reservation instanceof Promise)) return true;
     await reservation.catch(() => undefined);
     return false;

@@ -4,6 +4,7 @@
  * only changes can displace changes.
  */
 import { type AuditExtra, auditLine } from "@kvcluster/protocol";
+import type { Deadline } from "../../service/index.ts";
 import {
   type Actor,
   ApiError,
@@ -114,11 +115,11 @@ export class AuditLog implements Audit {
   reserve(
     actor: Actor,
     chars: number,
-    waitMs: number,
+    deadline: Deadline | null,
   ): AuditReservation | Promise<AuditReservation> {
     const { issuer = "", subject = "", namespace = "" } = actor.identity ?? {};
     const bytes = LINE_BYTES + issuer.length + subject.length + namespace.length + chars;
-    return this.#tryReserve(actor, bytes) ?? this.#reserveLater(actor, bytes, waitMs);
+    return this.#tryReserve(actor, bytes) ?? this.#reserveLater(actor, bytes, deadline);
   }
 
   record(actor: Actor, entry: AuditEntry): void {
@@ -163,9 +164,14 @@ export class AuditLog implements Audit {
     };
   }
 
-  async #reserveLater(actor: Actor, bytes: number, waitMs: number): Promise<AuditReservation> {
+  async #reserveLater(
+    actor: Actor,
+    bytes: number,
+    deadline: Deadline | null,
+  ): Promise<AuditReservation> {
+    const waitMs = deadline === null ? ROOM_WAIT_MS_MAX : deadline.leftMs / 2;
     const endsAtMs = performance.now() + Math.min(waitMs, ROOM_WAIT_MS_MAX);
-    while (performance.now() + ROOM_CHECK_MS <= endsAtMs) {
+    while (performance.now() + ROOM_CHECK_MS <= endsAtMs && !deadline?.isCanceled) {
       this.#roomCheck ??= new Promise((resolve) => {
         setTimeout(() => {
           this.#roomCheck = null;

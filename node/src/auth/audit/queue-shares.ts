@@ -1,8 +1,9 @@
 /**
  * Divides the memory for waiting entries among clients. A client may use only as much as remains
- * free, so one that floods gets half, two get a third each, and there is room for a quiet one
- * (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches").
+ * free, so one that floods gets half, two get a third each, and there is room for a quiet one.
  */
+
+import { fairShare } from "../../service/index.ts";
 import type { ClientName } from "./entry-lines.ts";
 
 export const QUEUE_BYTES_MAX: number = 16 * 2 ** 20;
@@ -15,7 +16,7 @@ export class QueueShares {
 
   fits(client: ClientName, bytes: number): boolean {
     const counted = Math.min(bytes, ENTRY_BYTES_MAX);
-    return (this.#used.get(client) ?? 0) + counted <= this.#freeBytes - counted;
+    return (this.#used.get(client) ?? 0) + counted <= fairShare(this.#freeBytes - counted, 1);
   }
 
   /** Reserves audit queue memory, even above the limit. Returns a function that releases it. */

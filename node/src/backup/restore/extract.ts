@@ -91,7 +91,7 @@ export function dumpPrefix(reader: Reader, prefix: Uint8Array, output: Writable)
 }
 
 function encodeShards(shards: readonly BuiltShard[], clusterId: string): AsyncIterable<Uint8Array> {
-  const origin = { clusterId, name: "archive" };
+  const origin = { clusterId, name: "archive", nowMs: Date.now() };
   const exports = shards.map(({ machine }) => machine.exportBackup());
   const states = shards.flatMap(({ state }) => state ?? []);
   const [only] = exports;

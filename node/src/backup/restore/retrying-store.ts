@@ -18,7 +18,7 @@ export function withRetries(store: ObjectStore, policy: RetryPolicy): ObjectStor
   const { outageMsMax, signal, onOutage } = policy;
   let state: "unknown" | "up" | "down" = "unknown";
   const retry = async <T>(read: () => Promise<T>): Promise<T> => {
-    const deadlineMs = performance.now() + outageMsMax;
+    const endsAtMs = performance.now() + outageMsMax;
     for (let delayMs = DELAY_MS.min; ; delayMs = Math.min(2 * delayMs, DELAY_MS.max)) {
       try {
         const result = await read();
@@ -26,7 +26,7 @@ export function withRetries(store: ObjectStore, policy: RetryPolicy): ObjectStor
         return result;
       } catch (error) {
         if (!(error instanceof ArchiveError) || PERMANENT.test(error.code)) throw error;
-        if (state === "unknown" || signal.aborted || performance.now() >= deadlineMs) throw error;
+        if (state === "unknown" || signal.aborted || performance.now() >= endsAtMs) throw error;
         if (state === "up") onOutage(error);
         state = "down";
         await sleep(delayMs);

@@ -3,6 +3,8 @@
  * Ending a lease deletes all of its keys in one revision, as in etcd, so a lease must never have
  * more keys than one command can delete.
  */
+
+import { fairShare } from "../fair-share.ts";
 import { isSharded, owns } from "../shard/fence.ts";
 import { findInterval, hasKey, keyInterval, toBound } from "../shard/intervals.ts";
 import { KEY_ORDER_SUB, SUBS_PER_SHARD } from "../shard/ledger.ts";
@@ -88,11 +90,6 @@ export function applyCheckpoint(
 
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
-/**
- * Per-client lease limit, as a multiple of the store's unused lease capacity. So one client can get
- * 4/5 of all leases, and two get 4/9 each (dynamic thresholds, Choudhury and Hahne 1998).
- */
-const LEASES_PER_FREE_LEASE = 4;
 /** The first character of a lease's owner string if a hash of the creating client follows. */
 const CREATOR_MARK = "\u2401";
 const CREATOR_CHARS = 12;
@@ -120,7 +117,7 @@ export function applyGrant(
   if (view.lease(lease) !== undefined) return failed(view, "LEASE_EXISTS");
   const { creator } = creatorOf(owner);
   const own = creator === null ? 0 : view.leasesOf(creator);
-  if (own >= LEASES_PER_FREE_LEASE * (leasesMax - view.leases)) {
+  if (own >= fairShare(leasesMax - view.leases)) {
     return failed(view, "TOO_MANY_LEASES");
   }
   const granted = { ttlMs, owner, grantedAt: view.index, idleSinceMs: null };

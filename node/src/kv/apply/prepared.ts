@@ -39,7 +39,10 @@ import { Plan } from "./transaction.ts";
 const PARTS_MAX = 256;
 const PARTS_BYTES_MAX = 8 * 1024 * 1024;
 
-type Step<Type extends string> = Extract<ParticipantStep | Decision, { readonly type: Type }>;
+type ParticipantStepOf<Type extends string> = Extract<
+  ParticipantStep | Decision,
+  { readonly type: Type }
+>;
 type Writes = PreparedPart["writes"];
 
 function spanOf({ write }: Writes[number]): KeySpan {
@@ -222,7 +225,7 @@ export function partBytes({ guards, writes }: Pick<Part, "guards"> & { writes: W
 }
 
 /** Prepares a part. It fails with LOCKED if it must wait for other parts, and can be repeated. */
-export function applyPrepare(to: Applying, step: Step<"prepare">): CommandResult {
+export function applyPrepare(to: Applying, step: ParticipantStepOf<"prepare">): CommandResult {
   const { view, sink } = to;
   const { id, snapshot, holdMs, part } = step;
   const { parts } = ledgerOf(view.settings);
@@ -242,7 +245,10 @@ export function applyPrepare(to: Applying, step: Step<"prepare">): CommandResult
 }
 
 /** Applies a prepared part that shard 0 has committed. That can't fail. */
-export function applyFinish(to: Applying, { id, result }: Step<"finish">): CommandResult {
+export function applyFinish(
+  to: Applying,
+  { id, result }: ParticipantStepOf<"finish">,
+): CommandResult {
   const { view, sink } = to;
   const part = view.parts().find((one) => one.id === id);
   if (part === undefined) return failed(view, "CONFLICT");

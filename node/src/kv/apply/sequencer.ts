@@ -11,7 +11,10 @@ import { isGranted } from "./lease.ts";
 import { applyWrites, checkPart } from "./prepared.ts";
 import { failed, nextRevision } from "./state.ts";
 
-type Step<Type extends SequencerStep["type"]> = Extract<SequencerStep, { readonly type: Type }>;
+type SequencerStepOf<Type extends SequencerStep["type"]> = Extract<
+  SequencerStep,
+  { readonly type: Type }
+>;
 
 /** Whether a reservation changes more than the revision: the shard's term, watermark or absence. */
 export function changesParticipant(
@@ -33,7 +36,7 @@ export function isDeposed(
   return term < known.term && replacesTerm !== known.term;
 }
 
-export function applyReserve(to: Applying, step: Step<"reserve">): CommandResult {
+export function applyReserve(to: Applying, step: SequencerStepOf<"reserve">): CommandResult {
   const { view, sink } = to;
   const { shard, term, count, applied } = step;
   if (isDeposed(view.settings, step)) return failed(view, "CONFLICT");
@@ -49,7 +52,7 @@ export function applyReserve(to: Applying, step: Step<"reserve">): CommandResult
   return { type: "settings", revision };
 }
 
-export function applyAbsent(to: Applying, { shard }: Step<"absent">): CommandResult {
+export function applyAbsent(to: Applying, { shard }: SequencerStepOf<"absent">): CommandResult {
   const { settings, revision } = to.view;
   const clusterId = settings.sharding?.map.shards[shard]?.clusterId;
   if (clusterId === undefined || absentSince(settings, shard) !== null)
@@ -63,7 +66,7 @@ function replaceAbsence({ view, sink }: Applying, shard: number, added: readonly
   sink.changeSettings({ ...view.settings, absences: [...others, ...added] });
 }
 
-export function applyConfirm(to: Applying, step: Step<"confirm">): CommandResult {
+export function applyConfirm(to: Applying, step: SequencerStepOf<"confirm">): CommandResult {
   const { view, sink } = to;
   const { shard, revisions, progress } = step;
   const { clusterId, applied } = progress;
@@ -75,7 +78,10 @@ export function applyConfirm(to: Applying, step: Step<"confirm">): CommandResult
   return { type: "settings", revision: view.revision };
 }
 
-export function applyAttach(to: Applying, { shard, leases }: Step<"attach">): CommandResult {
+export function applyAttach(
+  to: Applying,
+  { shard, leases }: SequencerStepOf<"attach">,
+): CommandResult {
   const { view, sink } = to;
   const revision = nextRevision(view);
   const hosted: HostedLease[] = [];
@@ -93,7 +99,7 @@ export function applyAttach(to: Applying, { shard, leases }: Step<"attach">): Co
 }
 
 /** Commits a write that spans shards, unless a participant may have released its part. */
-export function applyCommit(to: Applying, step: Step<"commit">): CommandResult {
+export function applyCommit(to: Applying, step: SequencerStepOf<"commit">): CommandResult {
   const { view, sink } = to;
   const { id, snapshot, shards, part } = step;
   const isReleased = (shard: number): boolean =>

@@ -43,9 +43,9 @@ interface Context {
   readonly state: ShardState;
 }
 
-type Step<Type extends ShardStep["type"]> = Extract<ShardStep, { readonly type: Type }>;
+type ShardStepOf<Type extends ShardStep["type"]> = Extract<ShardStep, { readonly type: Type }>;
 /** The steps that change the shard's state. */
-type StateStep = Exclude<OwnStep, Step<"advance">> | Step<"release" | "adopt">;
+type StateStep = Exclude<OwnStep, ShardStepOf<"advance">> | ShardStepOf<"release" | "adopt">;
 /** The shard state fields that a command changes, or null if it conflicts with the state. */
 type Changed = Partial<ShardState> | null;
 
@@ -164,7 +164,7 @@ function advancePast(context: Context, revision: number): number {
 }
 
 /** Stores a new shard map if its version is newer. On shard 0, it must be exactly one higher. */
-function configure({ view, state }: Context, { shard, map }: Step<"configure">): Changed {
+function configure({ view, state }: Context, { shard, map }: ShardStepOf<"configure">): Changed {
   const { version, shards } = state.map;
   const isNext = shard === 0 ? map.version === version + 1 : map.version > version;
   // Reject a shard map from another store: it omits this shard and has another ID for shard 0.
@@ -193,7 +193,7 @@ export function tenuresFrom(
   return { owned, past: state.past.filter((one) => one.until > floor || one.purgedAt === null) };
 }
 
-function forget(context: Context, { revision }: Step<"forget">): Changed {
+function forget(context: Context, { revision }: ShardStepOf<"forget">): Changed {
   const { view, sink, state } = context;
   const floor = toRevision(Math.max(state.floor, revision));
   advance(context, floor);
@@ -201,7 +201,7 @@ function forget(context: Context, { revision }: Step<"forget">): Changed {
   return { floor, ...tenuresFrom(state, floor, view.timestampMs) };
 }
 
-function reset(context: Context, step: Step<"reset">): Changed {
+function reset(context: Context, step: ShardStepOf<"reset">): Changed {
   const { expected, ranges, revision, map, move } = step;
   const { view, sink, state } = context;
   if (expected !== fingerprintOf(state)) return null;
@@ -221,7 +221,7 @@ function reset(context: Context, step: Step<"reset">): Changed {
   };
 }
 
-function begin({ state }: Context, { move }: Step<"begin">): Changed {
+function begin({ state }: Context, { move }: ShardStepOf<"begin">): Changed {
   if (move.id <= state.begun || state.incoming !== null) return null;
   if (mustPurgeBefore(state, move) || state.owned.some((one) => overlaps(one, move))) return null;
   const cursor = { key: move.start, revision: 0, sub: 0, record: 0, isCaughtUp: false };
@@ -240,7 +240,7 @@ function hasLostLease(view: StateView, { lease, modRevision }: KvRecord): boolea
   return stored === undefined || (stored.grantRevision ?? 0) >= modRevision;
 }
 
-function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
+function copy(context: Context, { move, steps, batch }: ShardStepOf<"copy">): Changed {
   const { view, sink, state } = context;
   const { incoming } = state;
   if (incoming?.move.id !== move || incoming.steps !== steps) return null;
@@ -269,7 +269,7 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
   return { incoming: { ...incoming, steps: steps + 1, cursor, keys, bytes: Math.max(0, bytes) } };
 }
 
-function freeze(context: Context, { move }: Step<"freeze">): Changed {
+function freeze(context: Context, { move }: ShardStepOf<"freeze">): Changed {
   const { view, state } = context;
   if (move.id <= state.decided.move || state.frozen !== null || !owns(state, move)) return null;
   const revision = advancePast(context, 0);
@@ -277,7 +277,7 @@ function freeze(context: Context, { move }: Step<"freeze">): Changed {
   return { frozen: { start: move.start, end: move.end, move: move.id, revision, settledAt } };
 }
 
-function cancel({ view, state }: Context, { move }: Step<"cancel">): Changed {
+function cancel({ view, state }: Context, { move }: ShardStepOf<"cancel">): Changed {
   if (move <= state.decided.move) return null;
   // Keep the freeze of a later move, because shard 0 would still accept its handover.
   const frozen = state.frozen !== null && state.frozen.move > move ? state.frozen : null;
@@ -288,7 +288,7 @@ function cancel({ view, state }: Context, { move }: Step<"cancel">): Changed {
  * The commit point of a move: both shards learn that the range changes owners at this revision. The
  * source's freeze must still hold, so it raises its watermark before it thaws.
  */
-function applyHandover(context: Context, step: Step<"handover">): CommandResult {
+function applyHandover(context: Context, step: ShardStepOf<"handover">): CommandResult {
   const { view, state } = context;
   const { move, frozenAt, size } = step;
   const { map, frozen } = state;
@@ -299,7 +299,7 @@ function applyHandover(context: Context, step: Step<"handover">): CommandResult 
       : frozenAt >= participantOf(view.settings, move.from).watermark;
   if (!isRunning || !isFrozen || move.id <= ledgerOf(view.settings).handedOver)
     return failed(view, "CONFLICT");
-  const decisions = new Map<number, Step<"release" | "adopt">>([
+  const decisions = new Map<number, ShardStepOf<"release" | "adopt">>([
     [move.from, { type: "release", move, size }],
     [move.to, { type: "adopt", move: move.id }],
   ]);
@@ -310,7 +310,7 @@ function applyHandover(context: Context, step: Step<"handover">): CommandResult 
   return { type: "settings", revision: view.revision };
 }
 
-function release(context: Context, { move, size }: Step<"release">): Changed {
+function release(context: Context, { move, size }: ShardStepOf<"release">): Changed {
   const { view, state } = context;
   if (move.id <= state.decided.move || !owns(state, move)) return null;
   const until = advancePast(context, 0);
@@ -324,7 +324,7 @@ function release(context: Context, { move, size }: Step<"release">): Changed {
   };
 }
 
-function adopt(context: Context, { move }: Step<"adopt">): Changed {
+function adopt(context: Context, { move }: ShardStepOf<"adopt">): Changed {
   const { view, state } = context;
   if (state.incoming?.move.id !== move) return null;
   const { start, end, from, reason } = state.incoming.move;
@@ -335,7 +335,7 @@ function adopt(context: Context, { move }: Step<"adopt">): Changed {
   return { incoming: null, adopted: move, owned: owned.sort(byStart), splitAt: view.revision };
 }
 
-function discard({ state }: Context, { move }: Step<"discard">): Changed {
+function discard({ state }: Context, { move }: ShardStepOf<"discard">): Changed {
   if (state.incoming?.move.id !== move) return null;
   const { keys, bytes, move: range } = state.incoming;
   const copied = { start: range.start, end: range.end, move, keys, bytes };
@@ -343,7 +343,7 @@ function discard({ state }: Context, { move }: Step<"discard">): Changed {
 }
 
 /** Deletes keys left on this shard by a range move. Keeps their history; emits no watch events. */
-function purge({ view, sink, state }: Context, { move }: Step<"purge">): Changed {
+function purge({ view, sink, state }: Context, { move }: ShardStepOf<"purge">): Changed {
   const at = state.garbage.findIndex((one) => one.move === move);
   const garbage = state.garbage[at];
   if (garbage === undefined) return null;

@@ -13,7 +13,7 @@ import {
 } from "../../kv/index.ts";
 import type { EngineIterator, EngineRow } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
-import type { RowSource, Step } from "../read/cursors.ts";
+import type { CursorResult, RowSource } from "../read/cursors.ts";
 import type { StoredRow } from "../read/records.ts";
 import type { PastVersions } from "./past-versions.ts";
 
@@ -56,7 +56,7 @@ export class HistoryCursor implements RowSource {
    * Returns the next key that existed at the requested revision. The row is its version at that
    * revision, or a newer one from which the caller finds that version.
    */
-  next(): Step {
+  next(): CursorResult {
     if (this.#at >= this.#batch.length && !this.#fill()) return null;
     while (this.#at < this.#batch.length) {
       const row = this.#batch[this.#at];

@@ -9,10 +9,10 @@ import { decodeRow } from "../errors.ts";
 import type { StoredRow } from "./records.ts";
 
 /** A cursor's result: a row, null at the end, or undefined if the caller must call again. */
-export type Step = StoredRow | null | undefined;
+export type CursorResult = StoredRow | null | undefined;
 
 export interface RowSource {
-  next(): Step;
+  next(): CursorResult;
   /**
    * Skips to the first row at or after `key`, which must be in the range and ahead of the cursor.
    * @returns false if that row had already been read, so that no seek was needed
@@ -52,7 +52,7 @@ export class CurrentCursor implements RowSource {
     this.#batchRows = bounds.rowsMax;
   }
 
-  next(): Step {
+  next(): CursorResult {
     if (this.#at >= this.#batch.length) {
       if (!this.#rows.skipDeleted()) return undefined;
       this.#batch = this.#rows.next(this.#batchRows);
@@ -97,7 +97,7 @@ export class CurrentCursor implements RowSource {
 export class MergedRows implements RowSource {
   readonly #sources: readonly RowSource[];
   /** The next row of each merged iterator, or undefined if that iterator hasn't found it yet. */
-  readonly #heads: Step[];
+  readonly #heads: CursorResult[];
 
   /** Merges several sorted sources of rows, which must be given newest first. */
   constructor(sources: readonly RowSource[]) {
@@ -105,7 +105,7 @@ export class MergedRows implements RowSource {
     this.#heads = sources.map(() => undefined);
   }
 
-  next(): Step {
+  next(): CursorResult {
     const heads = this.#heads;
     let least: StoredRow | null = null;
     for (const [at, source] of this.#sources.entries()) {

@@ -20,7 +20,7 @@ import type { KeySize, KeyValue, ScanRequest, ScanResult } from "../../replica/i
 import { HistoryCursor } from "../history/cursor.ts";
 import type { Change } from "../history/past-versions.ts";
 import { historySegmentsAfter } from "../history/segments.ts";
-import { CurrentCursor, MergedRows, type RowSource, type Step } from "./cursors.ts";
+import { CurrentCursor, type CursorResult, MergedRows, type RowSource } from "./cursors.ts";
 import { readPage } from "./page-builder.ts";
 import { findRecentDeletes, growthOf, RecentDeletes, readRecentChanges } from "./recent-deletes.ts";
 import { attachValues, type StoredRow } from "./records.ts";
@@ -157,7 +157,7 @@ export class RangeScanner {
       }
       const sources = this.#isPurged() ? past.cursors : [current, ...past.cursors];
       const merged = sources.at(-1) === current ? current : new MergedRows(sources);
-      const next = (): Step => {
+      const next = (): CursorResult => {
         const row = merged.next();
         return row == null ? row : past.versions.resolve(row);
       };

@@ -10,7 +10,7 @@ import type { ScanRequest } from "../../replica/index.ts";
 import type { EngineIterator } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 import type { Change, PastVersions } from "../history/past-versions.ts";
-import type { RowSource, Step } from "./cursors.ts";
+import type { CursorResult, RowSource } from "./cursors.ts";
 
 interface Search extends Pick<ScanRequest, "start" | "end"> {
   readonly revision: Revision;
@@ -78,7 +78,7 @@ export class RecentDeletes implements RowSource {
     this.#changes = changes.toSorted((one, other) => Buffer.compare(other.key, one.key));
   }
 
-  next(): Step {
+  next(): CursorResult {
     const change = this.#changes.pop();
     if (change === undefined) return null;
     return { key: change.key, record: this.#past.supersededBy(change) };

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { deadlineAt } from "../../../testing/replica/deadline.ts";
 import { appliedUpTo, endOf, node, statusWith, term } from "../../../testing/replica/replica.ts";
 import type { PeerMessage } from "../ports.ts";
 import { Lessor } from "./lessor.ts";
@@ -34,8 +35,8 @@ function requestsOf(own: "leader" | "follower"): {
 
 test("a follower sends all of its queued lease requests to the leader in one message", async () => {
   const { requests, sent } = requestsOf("follower");
-  const one = requests.add({ lease: 1n, renews: true }, 1000);
-  const other = requests.add({ lease: 2n, renews: false }, 1000);
+  const one = requests.add({ lease: 1n, renews: true }, deadlineAt(1000));
+  const other = requests.add({ lease: 2n, renews: false }, deadlineAt(1000));
   requests.route(status);
   const queries = [
     { lease: 1n, renews: true },
@@ -48,7 +49,7 @@ test("a follower sends all of its queued lease requests to the leader in one mes
 
 test("a lease request is retried at the next tick if its receiver no longer leads", async () => {
   const { requests, sent } = requestsOf("follower");
-  const renewal = requests.add({ lease: 1n, renews: true }, 1000);
+  const renewal = requests.add({ lease: 1n, renews: true }, deadlineAt(1000));
   requests.route(status);
   requests.responded({ requestId: 100, remainingMs: null });
   requests.route(status);
@@ -62,7 +63,7 @@ test("a lease request is retried at the next tick if its receiver no longer lead
 
 test("lease requests without a response are resent to a new leader until their deadline", async () => {
   const { requests, sent } = requestsOf("follower");
-  const renewal = requests.add({ lease: 1n, renews: true }, 1000);
+  const renewal = requests.add({ lease: 1n, renews: true }, deadlineAt(1000));
   requests.route(status);
   requests.route({ ...status, leader: node(3), term: term(4) });
   assert.equal(sent.length, 2);
@@ -78,7 +79,7 @@ test("the leader responds to its own lease requests and to those of other nodes"
   const granted = { type: "granted", lease: 1n, ttlMs: 9000, grantedAt: 1, owner: "" } as const;
   requests.applied(appliedUpTo(1));
   requests.applied({ ...appliedUpTo(2), leases: [granted] });
-  const renewal = requests.add({ lease: 1n, renews: true }, 1000);
+  const renewal = requests.add({ lease: 1n, renews: true }, deadlineAt(1000));
   requests.route(statusWith({ role: "leader", leader: node(1), term: term(1) }));
   assert.equal(await endOf(renewal), 9000);
   requests.receive(node(3), {
@@ -93,7 +94,7 @@ test("the leader responds to its own lease requests and to those of other nodes"
 test("a node rejects lease requests above its limit", async () => {
   const { requests } = requestsOf("follower");
   const query = { lease: 1n, renews: true };
-  const waiting = [1, 2, 3, 4].map(() => requests.add(query, 1000));
+  const waiting = [1, 2, 3, 4].map(() => requests.add(query, deadlineAt(1000)));
   assert.equal(await endOf(waiting[3] ?? Promise.resolve()), "OVERLOADED");
   const ends = waiting.slice(0, 3).map(endOf);
   requests.abandon("SHUTTING_DOWN", "the node is shutting down");

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { deadlineAt } from "../../../testing/replica/deadline.ts";
 import {
   appended,
   appliedUpTo,
@@ -36,8 +37,8 @@ function createRequests(options: { origin?: number; isReached?: boolean } = {}) 
 
 /** Adds a request on the leader and has the core append it at `index`. */
 function appendOnLeader(requests: AdminRequests, index: number): Promise<unknown> {
-  const promise = requests.add(remove, 1000);
-  const [input] = requests.route(LEADING);
+  const promise = requests.add(remove, deadlineAt(1000));
+  const [input] = requests.route(LEADING, 0);
   assert.equal(input?.type, "changeMembership");
   const id = input.type === "changeMembership" ? input.id : -1;
   requests.accepted(appended({ id, index: at(index), term: term(3) }), at(0));
@@ -58,7 +59,7 @@ test("a membership change is retried if another leader overwrote its entry", asy
   const promise = appendOnLeader(requests, 7);
   requests.applied(appliedUpTo(8), () => false);
   assert.equal(await endOf(promise), "pending");
-  assert.equal(requests.route(LEADING).length, 1);
+  assert.equal(requests.route(LEADING, 0).length, 1);
 });
 
 test("a membership change whose entry a snapshot replaced has an unknown outcome, with no retry", async () => {
@@ -66,7 +67,7 @@ test("a membership change whose entry a snapshot replaced has an unknown outcome
   const promise = appendOnLeader(requests, 7);
   requests.applied(appliedUpTo(50), () => null);
   assert.equal(await endOf(promise), "OUTCOME_UNKNOWN");
-  assert.deepEqual(requests.route(LEADING), []);
+  assert.deepEqual(requests.route(LEADING, 0), []);
 });
 
 test("a response to another request doesn't resolve a pending membership change", async () => {
@@ -78,10 +79,10 @@ test("a response to another request doesn't resolve a pending membership change"
 
 test("an admin request is sent to the leader once, and resolves when it is applied locally", async () => {
   const { requests, sent } = createRequests();
-  const promise = requests.add(remove, 1000);
-  assert.deepEqual(requests.route(LEADERLESS), []);
-  assert.deepEqual(requests.route(FOLLOWING), []);
-  requests.route(FOLLOWING);
+  const promise = requests.add(remove, deadlineAt(1000));
+  assert.deepEqual(requests.route(LEADERLESS, 0), []);
+  assert.deepEqual(requests.route(FOLLOWING, 0), []);
+  requests.route(FOLLOWING, 0);
   assert.equal(sent.length, 1);
   const message = sent[0]?.message;
   assert.ok(message?.type === "adminRequest");
@@ -93,16 +94,16 @@ test("an admin request is sent to the leader once, and resolves when it is appli
 
 test("admin requests aren't sent to an unreachable leader", () => {
   const { requests, sent } = createRequests({ isReached: false });
-  requests.add(remove, 1000).catch(assert.fail);
-  requests.route(FOLLOWING);
+  requests.add(remove, deadlineAt(1000)).catch(assert.fail);
+  requests.route(FOLLOWING, 0);
   assert.deepEqual(sent, []);
 });
 
 test("a rejected admin request fails, unless another leader might accept it", async () => {
   const { requests, sent } = createRequests();
-  const promise = requests.add(remove, 1000);
+  const promise = requests.add(remove, deadlineAt(1000));
   const reject = (reason: "notLeader" | "changePending"): void => {
-    requests.route(FOLLOWING);
+    requests.route(FOLLOWING, 0);
     const message = sent.at(-1)?.message;
     assert.ok(message?.type === "adminRequest");
     requests.responded(message.requestId, { type: "rejected", reason, detail: "test" }, at(0));
@@ -128,8 +129,8 @@ test("a forwarded admin request gets its response once its entry is applied", ()
 
 test("a leadership transfer completes when another leader is known", async () => {
   const { requests } = createRequests();
-  const promise = requests.add(transfer, 1000);
-  const [input] = requests.route(LEADING);
+  const promise = requests.add(transfer, deadlineAt(1000));
+  const [input] = requests.route(LEADING, 0);
   assert.ok(input?.type === "transferLeadership");
   requests.accepted(transferred(input.id), at(3));
   assert.equal(await endOf(promise), 3);
@@ -137,31 +138,31 @@ test("a leadership transfer completes when another leader is known", async () =>
 
 test("a response to a request from before a restart is ignored", async () => {
   const before = createRequests({ origin: 1000 });
-  before.requests.add(remove, 1000).catch(assert.fail);
-  before.requests.route(FOLLOWING);
+  before.requests.add(remove, deadlineAt(1000)).catch(assert.fail);
+  before.requests.route(FOLLOWING, 0);
   const old = before.sent[0]?.message;
   assert.ok(old?.type === "adminRequest");
   const { requests } = createRequests({ origin: 2000 });
-  const promise = requests.add(transfer, 1000);
-  requests.route(FOLLOWING);
+  const promise = requests.add(transfer, deadlineAt(1000));
+  requests.route(FOLLOWING, 0);
   requests.responded(old.requestId, { type: "done", index: at(1) }, at(1));
   assert.equal(await endOf(promise), "pending");
 });
 
 test("admin requests are rejected at the limit, at their deadline and at shutdown", async () => {
   const { requests } = createRequests();
-  const waiting = requests.add(remove, 10);
-  const sentOne = requests.add(remove, 10);
-  assert.equal(await endOf(requests.add(remove, 10)), "OVERLOADED");
+  const waiting = requests.add(remove, deadlineAt(10));
+  const sentOne = requests.add(remove, deadlineAt(10));
+  assert.equal(await endOf(requests.add(remove, deadlineAt(10))), "OVERLOADED");
   requests.tick(FOLLOWING, 9);
   assert.equal(await endOf(waiting), "pending");
-  requests.route(FOLLOWING);
+  requests.route(FOLLOWING, 0);
   requests.tick(FOLLOWING, 10);
   assert.equal(await endOf(sentOne), "OUTCOME_UNKNOWN");
-  const last = requests.add(remove, 20);
+  const last = requests.add(remove, deadlineAt(20));
   requests.tick(FOLLOWING, 20);
   assert.equal(await endOf(last), "NO_LEADER");
-  const ended = requests.add(remove, 30);
+  const ended = requests.add(remove, deadlineAt(30));
   requests.abandon("SHUTTING_DOWN", "test");
   assert.equal(await endOf(ended), "SHUTTING_DOWN");
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { deadlineAt } from "../../../testing/replica/deadline.ts";
 import { appended, at, statusWith } from "../../../testing/replica/replica.ts";
 import { DecodeError } from "../../codec/index.ts";
 import {
@@ -49,7 +50,7 @@ class Bench {
 
   propose(valueBytes: number = 1): Promise<CommandResult> {
     const large = { ...command, value: new Uint8Array(valueBytes) };
-    return this.table.add(LATE, (sequence) =>
+    return this.table.add(deadlineAt(LATE), (sequence) =>
       encodeCommand({ origin: ORIGIN, sequence, timestampMs: 0 }, large),
     );
   }

@@ -9,9 +9,9 @@ test("a deadline converted to the leader's clock is never later than the true on
       const clock = new LeaderClock();
       const sentAtMs = 2_000_000;
       clock.heard(toTerm(1), sentAtMs + leaderAheadMs, sentAtMs + delayMs);
-      const deadlineMs = sentAtMs + 60_000;
-      const trueMs = deadlineMs + leaderAheadMs;
-      const leaderMs = clock.toLeaderMs(deadlineMs);
+      const endsAtMs = sentAtMs + 60_000;
+      const trueMs = endsAtMs + leaderAheadMs;
+      const leaderMs = clock.toLeaderMs(endsAtMs);
       assert.ok(leaderMs <= trueMs && leaderMs > trueMs - delayMs - 1, `${leaderMs}, ${trueMs}`);
     }
   }

@@ -7,6 +7,7 @@
 import type { CommandResult } from "../../kv/index.ts";
 import type { Term } from "../../raft/index.ts";
 import { ReplicaError, type ReplicaErrorCode, unknownOutcome } from "../api.ts";
+import type { Deadline } from "../deadline.ts";
 import type { ProposalResult } from "../ports.ts";
 import { LateOutcomes } from "./late-outcomes.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
@@ -15,7 +16,7 @@ export interface PendingProposal {
   readonly sequence: number;
   /** The encoded command. */
   readonly data: Uint8Array;
-  readonly deadlineAtMs: number;
+  readonly deadline: Deadline;
   readonly resolve: (result: CommandResult) => void;
   readonly reject: (error: ReplicaError) => void;
   /** The term of the leader that the proposal was sent to, or null while it's still queued. */
@@ -69,7 +70,7 @@ export class ProposalTable {
    * @throws ReplicaError OVERLOADED at the limit of count or bytes.
    */
   add(
-    deadlineAtMs: number,
+    deadline: Deadline,
     encode: (sequence: number) => Uint8Array,
     isExempt = false,
   ): Promise<CommandResult> {
@@ -85,7 +86,7 @@ export class ProposalTable {
     const data = encode(sequence);
     this.#bytes += data.length;
     return new Promise((resolve, reject) => {
-      const proposal = { sequence, data, deadlineAtMs, resolve, reject, routedTerm: null };
+      const proposal = { sequence, data, deadline, resolve, reject, routedTerm: null };
       this.#pending.push(proposal);
       this.#parked.push(proposal);
     });
@@ -97,7 +98,7 @@ export class ProposalTable {
    */
   takeParked(term: Term, nowMs: number): readonly PendingProposal[] {
     for (const proposal of this.#parked) {
-      if (proposal.deadlineAtMs <= nowMs) this.#expireOne(proposal, true);
+      if (proposal.deadline.hasPassedAt(nowMs)) this.#expireOne(proposal, true);
     }
     const parked = this.#parked.filter((proposal) => this.#pending.get(proposal.sequence));
     this.#parked = [];
@@ -171,7 +172,10 @@ export class ProposalTable {
   /** Fails proposals past their deadline. @param hasLeader whether a leader is reachable */
   expire(nowMs: number, hasLeader = false): void {
     for (const proposal of this.#pending.values()) {
-      if (proposal.deadlineAtMs <= nowMs) this.#expireOne(proposal, hasLeader);
+      const { deadline, routedTerm } = proposal;
+      // A sent proposal can't be taken back, so its client's limits must go on counting it.
+      const isOver = routedTerm === null ? deadline.hasPassedAt(nowMs) : deadline.endsAtMs <= nowMs;
+      if (isOver) this.#expireOne(proposal, hasLeader);
     }
   }
 

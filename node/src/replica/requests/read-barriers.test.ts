@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { deadlineAt } from "../../../testing/replica/deadline.ts";
 import { appliedUpTo, at, endOf, granted, statusWith } from "../../../testing/replica/replica.ts";
 import { requestKind } from "./pending-requests.ts";
 import { ReadBarriers } from "./read-barriers.ts";
@@ -15,7 +16,7 @@ function query(reads: ReadBarriers, nowMs: number = 0): number {
 
 test("reads that arrive together share one ReadIndex request, and wait until the returned index is applied", async () => {
   const reads = new ReadBarriers(10);
-  const two = [reads.wait(1000), reads.wait(1000)];
+  const two = [reads.wait(deadlineAt(1000)), reads.wait(deadlineAt(1000))];
   const id = query(reads);
   assert.deepEqual(reads.route(STATUS, 0), []);
   reads.accepted(granted({ id, index: at(5) }), at(4));
@@ -27,9 +28,9 @@ test("reads that arrive together share one ReadIndex request, and wait until the
 
 test("a read that arrives after a ReadIndex request was sent waits for the next ReadIndex request", async () => {
   const reads = new ReadBarriers(10);
-  const first = reads.wait(1000);
+  const first = reads.wait(deadlineAt(1000));
   const id = query(reads);
-  const second = reads.wait(1000);
+  const second = reads.wait(deadlineAt(1000));
   reads.accepted(granted({ id, index: at(1) }), at(1));
   assert.equal(await endOf(first), 1);
   assert.equal(await endOf(second), "pending");
@@ -38,7 +39,7 @@ test("a read that arrives after a ReadIndex request was sent waits for the next 
 
 test("a dropped read barrier is requested again at the next tick, not before", async () => {
   const reads = new ReadBarriers(10);
-  const read = reads.wait(1000);
+  const read = reads.wait(deadlineAt(1000));
   reads.rejected([{ id: query(reads), reason: "readDropped", detail: "test" }]);
   assert.deepEqual(reads.route(STATUS, 0), []);
   reads.tick(STATUS, 1);
@@ -48,9 +49,9 @@ test("a dropped read barrier is requested again at the next tick, not before", a
 
 test("reads are rejected at their deadline, at the limit and at shutdown", async () => {
   const reads = new ReadBarriers(2);
-  const short = reads.wait(10);
-  const long = reads.wait(100);
-  assert.equal(await endOf(reads.wait(100)), "OVERLOADED");
+  const short = reads.wait(deadlineAt(10));
+  const long = reads.wait(deadlineAt(100));
+  assert.equal(await endOf(reads.wait(deadlineAt(100))), "OVERLOADED");
   const id = query(reads);
   reads.tick(STATUS, 10);
   assert.equal(await endOf(short), "DEADLINE_EXCEEDED");
@@ -62,9 +63,9 @@ test("reads are rejected at their deadline, at the limit and at shutdown", async
 
 test("a read that times out reports whether it waited for the quorum or for this node", async () => {
   const reads = new ReadBarriers(10);
-  const confirmed = reads.wait(10);
+  const confirmed = reads.wait(deadlineAt(10));
   reads.accepted(granted({ id: query(reads), index: at(5) }), at(4));
-  const unconfirmed = reads.wait(10);
+  const unconfirmed = reads.wait(deadlineAt(10));
   query(reads);
   reads.tick(STATUS, 10);
   await Promise.all([
@@ -75,7 +76,7 @@ test("a read that times out reports whether it waited for the quorum or for this
 
 test("the staleness of a node's data is measured from when it sent a ReadIndex request, not from the response", async () => {
   const reads = new ReadBarriers(10);
-  const read = reads.wait(1000);
+  const read = reads.wait(deadlineAt(1000));
   assert.equal(reads.ageMs(100), null);
   const id = query(reads, 100);
   reads.accepted(granted({ id, index: at(5) }), at(4));

@@ -5,6 +5,7 @@
  */
 import type { Input, LogIndex, RaftStatus, Rejection } from "../../raft/index.ts";
 import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
+import type { Deadline } from "../deadline.ts";
 import type { Applied, StateSummary } from "../ports.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 import type { Accepted, PendingRequests } from "./pending-requests.ts";
@@ -63,8 +64,8 @@ export class DataAge {
   }
 }
 
-interface Waiter {
-  readonly deadlineAtMs: number;
+interface PendingRead {
+  readonly deadline: Deadline;
   readonly resolve: (index: LogIndex) => void;
   readonly reject: (error: ReplicaError) => void;
   done: boolean;
@@ -72,17 +73,17 @@ interface Waiter {
 
 interface Asked {
   readonly askedAtMs: number;
-  readonly waiters: readonly Waiter[];
+  readonly waiters: readonly PendingRead[];
 }
 
 interface Granted {
   readonly index: LogIndex;
-  readonly waiters: readonly Waiter[];
+  readonly waiters: readonly PendingRead[];
 }
 
 export class ReadBarriers implements PendingRequests {
   readonly #readsMax: number;
-  #joining: Waiter[] = [];
+  #joining: PendingRead[] = [];
   readonly #asked = new NumberedQueue<Asked>();
   #granted: Granted[] = [];
   readonly #age = new DataAge();
@@ -104,14 +105,14 @@ export class ReadBarriers implements PendingRequests {
   }
 
   /** Waits for a read barrier. @throws ReplicaError OVERLOADED if too many reads are waiting */
-  wait(deadlineAtMs: number): Promise<LogIndex> {
+  wait(deadline: Deadline): Promise<LogIndex> {
     if (this.#waiting >= this.#readsMax) {
       const detail = `${this.#waiting} reads wait on this node (limit ${this.#readsMax})`;
       return Promise.reject(new ReplicaError("OVERLOADED", detail));
     }
     this.#waiting += 1;
     return new Promise((resolve, reject) => {
-      this.#joining.push({ deadlineAtMs, resolve, reject, done: false });
+      this.#joining.push({ deadline, resolve, reject, done: false });
     });
   }
 
@@ -154,8 +155,8 @@ export class ReadBarriers implements PendingRequests {
   /** Fails reads whose deadline has passed, and allows dropped barriers to be requested again. */
   tick(_status: RaftStatus, nowMs: number): void {
     this.#retryAtNextTick = false;
-    const expire = (detail: string) => (waiter: Waiter) => {
-      if (waiter.deadlineAtMs <= nowMs) this.#reject(waiter, "DEADLINE_EXCEEDED", detail);
+    const expire = (detail: string) => (waiter: PendingRead) => {
+      if (waiter.deadline.hasPassedAt(nowMs)) this.#reject(waiter, "DEADLINE_EXCEEDED", detail);
     };
     for (const { index, waiters } of this.#granted) {
       waiters.forEach(
@@ -188,20 +189,20 @@ export class ReadBarriers implements PendingRequests {
     this.#granted = later;
   }
 
-  #each(visit: (waiter: Waiter) => void): void {
+  #each(visit: (waiter: PendingRead) => void): void {
     this.#joining.forEach(visit);
     for (const { waiters } of this.#asked.values()) waiters.forEach(visit);
     for (const granted of this.#granted) granted.waiters.forEach(visit);
   }
 
-  #resolve(waiter: Waiter, index: LogIndex): void {
+  #resolve(waiter: PendingRead, index: LogIndex): void {
     if (waiter.done) return;
     waiter.done = true;
     this.#waiting -= 1;
     waiter.resolve(index);
   }
 
-  #reject(waiter: Waiter, code: ReplicaErrorCode, detail: string): void {
+  #reject(waiter: PendingRead, code: ReplicaErrorCode, detail: string): void {
     if (waiter.done) return;
     waiter.done = true;
     this.#waiting -= 1;

@@ -11,18 +11,15 @@ import {
 } from "@kvcluster/protocol";
 import { ByteWriter, encode } from "../../codec/index.ts";
 import { shardStateFormat } from "../../kv/index.ts";
-import {
-  type Identity as NodeIdentity,
-  nextChunk,
-  type SnapshotSource,
-  type StateAge,
-} from "../../replica/index.ts";
+import { nextChunk, type SnapshotSource, type StateAge } from "../../replica/index.ts";
 import type { StoreSnapshot } from "../../shards/index.ts";
 
 type Parts = AsyncGenerator<Uint8Array, null>;
 interface Origin {
   readonly clusterId: string;
   readonly name: string;
+  /** When the backup is made, in milliseconds since 1970. */
+  readonly nowMs: number;
   /** Set if this backup is made from a stopped node's files during a recovery from quorum loss. */
   readonly salvage?: {
     readonly firstRevision: number;
@@ -35,7 +32,7 @@ interface Origin {
 /** Encodes a backup file's header, which precedes the first chunk. */
 function encodeHeader(version: number, origin: Origin, fields: object): Uint8Array {
   const { clusterId, name, salvage } = origin;
-  const createdAt = new Date().toISOString();
+  const createdAt = new Date(origin.nowMs).toISOString();
   const header = JSON.stringify({ clusterId, node: name, createdAt, salvage, ...fields });
   const magic = Buffer.from(BACKUP_MAGIC, "latin1");
   return new ByteWriter(1024).raw(magic).u8(version).text(header).finish();
@@ -105,13 +102,13 @@ export class Backup {
   readonly #close: () => void;
 
   constructor(
-    identity: NodeIdentity,
+    identity: Origin,
     source: SnapshotSource | StoreSnapshot,
     about: { readonly age: StateAge | null; readonly onClose: () => void },
   ) {
     const isSharded = "parts" in source;
     const { index, term } = isSharded ? source : source.metadata;
-    this.identity = isSharded ? { name: identity.name, clusterId: source.clusterId } : identity;
+    this.identity = isSharded ? { ...identity, clusterId: source.clusterId } : identity;
     this.revision = source.revision;
     this.index = index;
     this.term = term;

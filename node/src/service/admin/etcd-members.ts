@@ -8,7 +8,9 @@ import Type from "typebox";
 import type { Config } from "../../config/index.ts";
 import { portOf } from "../../config/index.ts";
 import type { Member, NodeId } from "../../raft/index.ts";
-import type { Caller, Gate } from "../gate.ts";
+import type { Runtime } from "../../replica/index.ts";
+import type { Context } from "../context.ts";
+import type { Gate } from "../gate.ts";
 import { type MemberQueries, noParameters } from "./member-queries.ts";
 
 /** Clients list the members during a failover, so an unreachable one must not delay them much. */
@@ -21,12 +23,14 @@ type Urls = readonly string[];
 
 const urlsSchema: JsonSchema<Urls> = Type.Unsafe(Type.Array(Type.String(), { maxItems: 1 }));
 
+type Options = { readonly config: Config; readonly runtime: Runtime };
+
 export class EtcdMembers {
   readonly #gate: Gate;
   readonly #config: Config;
   readonly #urls: LRUCache<NodeId, Urls, Member>;
 
-  constructor(gate: Gate, queries: MemberQueries, config: Config) {
+  constructor(gate: Gate, queries: MemberQueries, { config, runtime }: Options) {
     this.#gate = gate;
     this.#config = config;
     const query = queries.define({
@@ -38,8 +42,12 @@ export class EtcdMembers {
     this.#urls = new LRUCache({
       max: CACHED_MEMBERS_MAX,
       ttl: CACHED_MS,
+      ttlResolution: 0,
+      perf: { now: () => runtime.monotonicMs() },
       fetchMethod: (id, last, { context: member }) =>
-        query(id, null, QUERY_TIMEOUT_MS).catch(() => last ?? presumedUrls(member, config)),
+        query(id, null, queries.deadline(QUERY_TIMEOUT_MS)).catch(
+          () => last ?? presumedUrls(member, config),
+        ),
     });
   }
 
@@ -48,7 +56,7 @@ export class EtcdMembers {
    * keeps its last URL. A member without an etcd port has none.
    * @throws ApiError as `Gate.membersFor`
    */
-  async list(caller: Caller): Promise<readonly (Member & { readonly etcdUrls: Urls })[]> {
+  async list(context: Context): Promise<readonly (Member & { readonly etcdUrls: Urls })[]> {
     const describe = async (member: Member) => ({
       ...member,
       etcdUrls:
@@ -56,7 +64,7 @@ export class EtcdMembers {
           ? ownUrls(this.#config)
           : await this.#urls.forceFetch(member.id, { context: member }),
     });
-    return await Promise.all(this.#gate.membersFor(caller).map(describe));
+    return await Promise.all(this.#gate.membersFor(context).map(describe));
   }
 }
 

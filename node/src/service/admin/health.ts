@@ -4,6 +4,7 @@
  */
 
 import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
+import type { Runtime } from "../../replica/index.ts";
 import type { ShardAccess } from "../gate.ts";
 import type { UserSync } from "../users/user-sync.ts";
 import type { LoginSync } from "./login-sync.ts";
@@ -25,8 +26,9 @@ interface Finding {
   readonly checks: readonly HealthCheck[];
 }
 
-/** What keeps a node with a working replica from being ready, or from leading. */
-interface Obstacles {
+/** What the probes must know beyond the state of the node's replica. */
+interface NodeFacts {
+  readonly uptimeMs: number;
   readonly isDetached: boolean;
   /** Whether other nodes reach shard 0, and this one doesn't. */
   readonly isCutOff: boolean;
@@ -38,9 +40,9 @@ function check(name: string, ok: boolean, detail: string): HealthCheck {
   return { name, ok, detail };
 }
 
-function findLiveness(node: AdminPort): Finding {
+function findLiveness(node: AdminPort, { uptimeMs }: NodeFacts): Finding {
   // Liveness always passes: if this runs, the event loop works, and a restart wouldn't help.
-  const checks = [check("eventLoop", true, `up ${Math.round(process.uptime())} s`)];
+  const checks = [check("eventLoop", true, `up ${Math.round(uptimeMs / 1000)} s`)];
   return { ok: true, body: { ok: true, node: node.name }, checks };
 }
 
@@ -52,8 +54,8 @@ function findStartup(node: AdminPort): Finding {
   return { ok, body: { ok, node: node.name }, checks };
 }
 
-function findReadiness(node: AdminPort, obstacles: Obstacles): Finding {
-  const { isDetached, isCutOff, lacksLogins, missesShards } = obstacles;
+function findReadiness(node: AdminPort, facts: NodeFacts): Finding {
+  const { isDetached, isCutOff, lacksLogins, missesShards } = facts;
   const phase = node.phase();
   const status = node.replica()?.status() ?? null;
   const leader =
@@ -95,7 +97,7 @@ function findReadiness(node: AdminPort, obstacles: Obstacles): Finding {
   return { ok: ready, body, checks };
 }
 
-const finders: Readonly<Record<HealthPath, (node: AdminPort, obstacles: Obstacles) => Finding>> = {
+const finders: Readonly<Record<HealthPath, (node: AdminPort, facts: NodeFacts) => Finding>> = {
   "/livez": findLiveness,
   "/readyz": findReadiness,
   "/startupz": findStartup,
@@ -108,32 +110,32 @@ export interface HealthResponse {
   readonly body: string;
 }
 
-/** What a node fetches from others before users can rely on it. */
-interface Syncs {
+interface HealthOptions {
+  readonly runtime: Runtime;
+  readonly node: AdminPort;
+  readonly shards?: ShardAccess | undefined;
   readonly logins: LoginSync;
   readonly userSync: UserSync;
 }
 
 /** Runs the probes. They need no token and don't contact other members. */
 export class Health {
-  readonly #node: AdminPort;
-  readonly #shards: ShardAccess | undefined;
-  readonly #syncs: Syncs;
+  readonly #options: HealthOptions;
 
-  constructor(node: AdminPort, shards: ShardAccess | undefined, syncs: Syncs) {
-    this.#syncs = syncs;
-    this.#shards = shards;
-    this.#node = node;
+  constructor(options: HealthOptions) {
+    this.#options = options;
   }
 
   /** Runs a probe. @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
-    const topology = this.#shards?.current()?.topology;
+    const { node, shards, logins, userSync, runtime } = this.#options;
+    const topology = shards?.current()?.topology;
     const { isDetached = false, isCutOff = false } = topology ?? {};
     const missesShards = topology?.isSharded === true && topology.betterConnected().length > 0;
-    const lacksLogins = this.#syncs.logins.isCatchingUp || this.#syncs.userSync.isLoading;
-    const obstacles = { isDetached, isCutOff, lacksLogins, missesShards };
-    const { ok, body, checks } = finders[path](this.#node, obstacles);
+    const lacksLogins = logins.isCatchingUp || userSync.isLoading;
+    const uptimeMs = runtime.monotonicMs();
+    const facts = { uptimeMs, isDetached, isCutOff, lacksLogins, missesShards };
+    const { ok, body, checks } = finders[path](node, facts);
     return {
       status: ok ? 200 : 503,
       body: JSON.stringify(verbose ? { ...body, checks } : body),

@@ -5,7 +5,8 @@
  */
 import type { JsonSchema } from "@kvcluster/protocol";
 import Type from "typebox";
-import type { NodeService } from "../../replica/index.ts";
+import type { NodeService, Runtime } from "../../replica/index.ts";
+import { Deadline } from "../../replica/index.ts";
 import type { Renewal, RenewalPage } from "../../shards/index.ts";
 import type { ShardAccess } from "../gate.ts";
 import type { MemberQueries, Query } from "./member-queries.ts";
@@ -50,6 +51,7 @@ interface Source {
 }
 
 interface LoginSyncOptions {
+  readonly runtime: Runtime;
   readonly node: NodeService;
   readonly shards?: ShardAccess | undefined;
   /** This node's login token renewals. If omitted, no renewals are copied. */
@@ -68,7 +70,7 @@ export class LoginSync {
   readonly #logins: LoginRenewals;
   readonly #query: Query<string, RenewalPage>;
   readonly #sources = new Map<string, Source>();
-  #timer: NodeJS.Timeout | undefined;
+  #stopTimer: (() => void) | undefined;
   #isCatchingUp = false;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   /** When the replica became ready, in monotonic ms. Null until then. */
@@ -97,7 +99,7 @@ export class LoginSync {
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
   }
 
   #round(): void {
@@ -105,9 +107,10 @@ export class LoginSync {
     this.#isCatchingUp = this.isCatchingUp;
     // Until this node is ready, poll for login token renewals only at the normal, slow rate.
     const isWaiting = this.#isCatchingUp && !this.#isReady();
-    if (!isWaiting || performance.now() - this.#askedAtMs >= intervalMs) this.#askAll();
+    if (!isWaiting || this.#options.runtime.monotonicMs() - this.#askedAtMs >= intervalMs)
+      this.#askAll();
     const waitMs = this.#isCatchingUp ? CATCH_UP_INTERVAL_MS : intervalMs;
-    this.#timer = setTimeout(() => this.#round(), waitMs).unref();
+    this.#stopTimer = this.#options.runtime.after(waitMs, () => this.#round(), "background");
   }
 
   #askAll(): void {
@@ -116,7 +119,7 @@ export class LoginSync {
     for (const [name, ask] of others) {
       const source = this.#sources.get(name) ?? { cursor: "", isBusy: false };
       this.#sources.set(name, source);
-      this.#askedAtMs = performance.now();
+      this.#askedAtMs = this.#options.runtime.monotonicMs();
       if (!source.isBusy) void this.#copy(source, ask);
     }
   }
@@ -127,24 +130,26 @@ export class LoginSync {
 
   #hasWaitedEnough(): boolean {
     if (!this.#isReady()) return false;
-    this.#readySinceMs ??= performance.now();
-    return this.#others().size === 0 || performance.now() - this.#readySinceMs >= CATCH_UP_MS_MAX;
+    this.#readySinceMs ??= this.#options.runtime.monotonicMs();
+    return (
+      this.#others().size === 0 ||
+      this.#options.runtime.monotonicMs() - this.#readySinceMs >= CATCH_UP_MS_MAX
+    );
   }
 
   #others(): ReadonlyMap<string, Ask> {
     const others = new Map<string, Ask>();
-    const { node, shards } = this.#options;
+    const { node, shards, runtime } = this.#options;
+    const deadline = () => new Deadline(runtime, TIMEOUT_MS);
     for (const { id, name } of node.replica()?.status().raft.configuration.members ?? []) {
       if (name === node.name) continue;
-      others.set(`member ${id}`, (cursor) => this.#query(id, cursor, TIMEOUT_MS));
+      others.set(`member ${id}`, (cursor) => this.#query(id, cursor, deadline()));
     }
     const topology = shards?.current()?.topology;
     if (topology === undefined) return others;
     for (const shard of topology.shards) {
       if (shard === topology.own) continue;
-      others.set(`shard ${shard.number}`, (cursor) =>
-        shard.call("logins", cursor, topology.deadline(TIMEOUT_MS)),
-      );
+      others.set(`shard ${shard.number}`, (cursor) => shard.call("logins", cursor, deadline()));
     }
     return others;
   }

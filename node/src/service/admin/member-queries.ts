@@ -9,7 +9,10 @@ import type { ClusterHistory, JsonSchema } from "@kvcluster/protocol";
 import Type from "typebox";
 import { Compile } from "typebox/compile";
 import type { Member, NodeId } from "../../raft/index.ts";
-import type { Caller, Gate } from "../gate.ts";
+import type { Runtime } from "../../replica/index.ts";
+import { Deadline } from "../../replica/index.ts";
+import type { Context } from "../context.ts";
+import type { Gate } from "../gate.ts";
 import type { AdminPort } from "./port.ts";
 
 /** The authenticated member that sent a query. */
@@ -57,12 +60,12 @@ interface ReportDefinition<Request, Entry>
 export type Query<Request, Response> = (
   to: NodeId,
   request: Request,
-  timeoutMs: number,
+  deadline: Deadline,
 ) => Promise<Response>;
 
 /** Collects a report. This node's entry is first. @throws ApiError FORBIDDEN without `admin` */
 export type ReportQuery<Request, Entry> = (
-  caller: Caller,
+  context: Context,
   scope: Scope,
   request: Request,
 ) => Promise<Report<Entry>>;
@@ -107,13 +110,20 @@ export const noPeers: PeerQueries = {
 
 export class MemberQueries {
   readonly #gate: Gate;
+  readonly #runtime: Runtime;
   readonly #peers: PeerQueries;
   readonly #handlers = new Map<string, (node: AdminPort, request: unknown) => unknown>();
 
-  constructor(gate: Gate, peers: PeerQueries) {
+  constructor(gate: Gate, peers: PeerQueries, runtime: Runtime) {
+    this.#runtime = runtime;
     this.#gate = gate;
     this.#peers = peers;
     peers.serve((from, query) => this.#respond(from, query));
+  }
+
+  /** Returns the deadline of a query that no client waits for. */
+  deadline(timeoutMs: number): Deadline {
+    return new Deadline(this.#runtime, timeoutMs);
   }
 
   /** Serves a query from now on, and returns the function that sends it to another member. */
@@ -125,8 +135,9 @@ export class MemberQueries {
       if (!isRequest(request)) throw new Error(`invalid parameters for the query ${name}`);
       return respond(node, request);
     });
-    return async (to, request, timeoutMs) => {
-      const response = decode(await this.#peers.send(to, encode({ name, request }), timeoutMs));
+    return async (to, request, { leftMs }) => {
+      if (leftMs === 0) throw new Error("the deadline passed before it was asked");
+      const response = decode(await this.#peers.send(to, encode({ name, request }), leftMs));
       if (!isResponse(response)) throw new Error("it responded with an invalid document");
       return response;
     };
@@ -141,13 +152,14 @@ export class MemberQueries {
       ...definition,
       respond: (node, request) => ({ members: [describe(node, request)], silent: [] }),
     });
-    return async (caller, scope, request) => {
-      const node = this.#gate.nodeForAdmin(caller);
+    return async (context, scope, request) => {
+      const node = this.#gate.nodeForAdmin(context);
       const members = [describe(node, request)];
       const silent: { name: string; why: string }[] = [];
+      const patience = context.deadline.within(REPORT_TIMEOUT_MS);
       const collect = async ({ id, name }: Member): Promise<void> => {
         try {
-          const [entry] = (await query(id, request, REPORT_TIMEOUT_MS)).members;
+          const [entry] = (await query(id, request, patience)).members;
           if (entry?.name !== name) throw new Error("it responded with another member's data");
           members.push(entry);
         } catch (error) {

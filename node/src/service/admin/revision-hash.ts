@@ -5,9 +5,11 @@
  */
 import { createHash } from "node:crypto";
 import type { Revision } from "../../kv/index.ts";
-import type { ReplicaPort } from "../../replica/index.ts";
+import { nextKey } from "../../kv/index.ts";
+import { throwIfCanceled } from "../context.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
+import type { ClientPort } from "../replica/client-port.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 
 /** Page settings for hashing all keys. The scan may read compacted history that is retained. */
@@ -20,11 +22,9 @@ const PAGE = {
 } as const;
 
 interface HashPorts {
-  readonly replica: Pick<ReplicaPort, "scan">;
+  readonly replica: ClientPort;
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
-  /** Called before each page of keys is hashed. It throws to cancel the hashing. */
-  readonly checkCanceled: () => void;
 }
 
 /**
@@ -34,8 +34,8 @@ interface HashPorts {
 export async function hashRevision(revision: Revision, ports: HashPorts): Promise<number> {
   const hash = createHash("sha256");
   const end = new Uint8Array(0);
-  for (let start = end; ; ) {
-    ports.checkCanceled();
+  for (let start: Uint8Array = end; ; ) {
+    throwIfCanceled(ports.replica.context.deadline);
     const page = await ports.replica.scan({ ...PAGE, start, end, revision });
     if (page.type === "failed") throw rejectionOf(page.code, page.revision);
     await ports.tasks.map(page.rows, ({ key, record }) => {
@@ -46,6 +46,7 @@ export async function hashRevision(revision: Revision, ports: HashPorts): Promis
     });
     const last = page.rows.at(-1);
     if (!page.more || last === undefined) return hash.digest().readUInt32BE();
-    start = Buffer.concat([last.key, Buffer.alloc(1)]);
+    start = nextKey(last.key);
+    ports.replica.countRead(PAGE.bytesMax);
   }
 }

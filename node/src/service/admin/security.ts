@@ -6,11 +6,11 @@ import {
   type MemberSecurity,
   type ValueEncryption,
 } from "@kvcluster/protocol";
-import type { ReplicaStatus } from "../../replica/index.ts";
+import type { ReplicaStatus, Runtime } from "../../replica/index.ts";
+import type { Clients } from "../admission/clients.ts";
 import type { Audit } from "../audit.ts";
-import type { Caller } from "../gate.ts";
+import type { Context } from "../context.ts";
 import { keyToJson } from "../kv/keys.ts";
-import type { Clients } from "../limits/clients.ts";
 import {
   type MemberQueries,
   noParameters,
@@ -32,8 +32,7 @@ interface SecurityOptions {
   readonly certificates?: PortCertificates;
   readonly audit?: Audit | null;
   readonly clients: Pick<Clients, "limited">;
-  /** Returns the current time in milliseconds since 1970. */
-  readonly nowMs: () => number;
+  readonly runtime: Runtime;
 }
 
 const noCertificates: PortCertificates = { client: null, peer: null };
@@ -79,14 +78,14 @@ export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncry
 export class Security {
   readonly #members: ReportQuery<null, MemberSecurity>;
 
-  constructor({ queries, certificates, audit, clients, nowMs }: SecurityOptions) {
+  constructor({ queries, certificates, audit, clients, runtime }: SecurityOptions) {
     this.#members = queries.defineReport({
       name: "security",
       request: noParameters,
       response: clusterSecuritySchema,
       describe: (node) => ({
         name: node.name,
-        time: new Date(nowMs()).toISOString(),
+        time: new Date(runtime.wallMs()).toISOString(),
         certificates: certificatesInUse(certificates),
         audit: audit?.stats() ?? null,
         values: valueEncryptionOf(node.replica()?.status()),
@@ -96,7 +95,7 @@ export class Security {
   }
 
   /** Returns each member's certificates, encryption keys, audit log and limited clients. */
-  members(caller: Caller, scope: Scope): Promise<ClusterSecurity> {
-    return this.#members(caller, scope, null);
+  members(context: Context, scope: Scope): Promise<ClusterSecurity> {
+    return this.#members(context, scope, null);
   }
 }

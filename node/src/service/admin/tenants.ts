@@ -12,9 +12,9 @@ import {
 } from "@kvcluster/protocol";
 import { toBound } from "../../kv/index.ts";
 import type { PrefixObserver } from "../../replica/index.ts";
+import type { Clients } from "../admission/clients.ts";
 import type { Authorizer } from "../authorization.ts";
-import type { Caller } from "../gate.ts";
-import type { Clients } from "../limits/clients.ts";
+import type { Context } from "../context.ts";
 import {
   type MemberQueries,
   noParameters,
@@ -92,8 +92,8 @@ export class Tenants {
   }
 
   /** Returns the tenants, and each member's numbers. @throws ApiError FORBIDDEN without `admin` */
-  async report(caller: Caller, scope: Scope): Promise<ClusterTenants> {
-    const report = await this.#members(caller, scope, null);
+  async report(context: Context, scope: Scope): Promise<ClusterTenants> {
+    const report = await this.#members(context, scope, null);
     return { tenants: this.#all, ...report };
   }
 }

@@ -7,6 +7,7 @@
 import { LRUCache } from "lru-cache";
 import { type EventPosition, toBound, toRevision } from "../../kv/index.ts";
 import type { ReplicaPort } from "../../replica/index.ts";
+import type { Gate } from "../gate.ts";
 
 /** Says that a range has `keys` keys from `start` on. Keys are strings here, as from `toBound`. */
 export interface Mark {
@@ -43,20 +44,15 @@ export class CountCache {
     sizeCalculation: ({ marks }, name) =>
       marks.reduce((sum, { start }) => sum + start.length + MARK_BYTES, name.length + MARK_BYTES),
   });
-  readonly #hasEvents: () => boolean;
+  readonly #gate: Pick<Gate, "isSharded" | "localReader">;
 
-  /** @param hasEvents whether a replica can read the events of all keys, which needs one shard */
-  constructor(hasEvents: () => boolean) {
-    this.#hasEvents = hasEvents;
+  constructor(gate: Pick<Gate, "isSharded" | "localReader">) {
+    this.#gate = gate;
   }
 
   /** Returns the last mark up to `start`, else the first after it, or undefined if there's none. */
-  async nearest(
-    range: CountedRange,
-    start: string,
-    replica: ReplicaPort,
-  ): Promise<Mark | undefined> {
-    if (!this.#entries.has(nameOf(range))) await this.#inherit(range, replica);
+  async nearest(range: CountedRange, start: string): Promise<Mark | undefined> {
+    if (!this.#entries.has(nameOf(range))) await this.#inherit(range);
     const marks = this.#entries.get(nameOf(range))?.marks;
     return marks?.findLast((mark) => mark.start <= start) ?? marks?.[0];
   }
@@ -77,12 +73,12 @@ export class CountCache {
     if (range.revision >= (newest?.revision ?? 0)) this.#entries.set(newestNameOf(range), entry);
   }
 
-  async #inherit(range: CountedRange, replica: ReplicaPort): Promise<void> {
+  async #inherit(range: CountedRange): Promise<void> {
     const older = this.#entries.get(newestNameOf(range));
     const revisions = range.revision - (older?.revision ?? range.revision);
-    if (!older || revisions <= 0 || revisions > INHERITED_REVISIONS_MAX || !this.#hasEvents())
+    if (!older || revisions <= 0 || revisions > INHERITED_REVISIONS_MAX || this.#gate.isSharded)
       return;
-    const changes = await readGrowth(replica, older.revision, range);
+    const changes = await readGrowth(this.#gate.localReader(), older.revision, range);
     if (changes === null) return;
     const marks = older.marks.map(({ start, keys }) => ({
       start,

@@ -6,7 +6,7 @@
  * attach a key that keeps its creator from renewing it. So a lease also stores the keys that
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
-import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
+import type { LeaseRow } from "../../replica/index.ts";
 import type { KeySet } from "./key-set.ts";
 import { decodeOwner } from "./owner.ts";
 
@@ -16,7 +16,7 @@ export interface LeaseUse {
   readonly key?: Uint8Array;
 }
 
-export type LeasedKeys = Pick<ReplicaPort, "leasedKeys">;
+export type KeysLocation = "none" | "inside" | "outside";
 
 /** How many of a lease's keys to read at once. With two, a one-key lease takes one read. */
 const KEYS_PER_SEEK = 2;
@@ -26,13 +26,12 @@ const KEYS_PER_SEEK = 2;
  * skips from prefix to prefix, so its cost doesn't depend on the number of keys.
  */
 export async function locateKeys(
-  replica: LeasedKeys,
-  id: bigint,
   prefixes: KeySet,
-): Promise<"none" | "inside" | "outside"> {
+  readKeys: (from: Uint8Array, max: number) => Promise<readonly Uint8Array[]>,
+): Promise<KeysLocation> {
   let from: Uint8Array = new Uint8Array(0);
   for (;;) {
-    const keys = await replica.leasedKeys(id, from, KEYS_PER_SEEK);
+    const keys = await readKeys(from, KEYS_PER_SEEK);
     if (keys.length === 0 && from.length === 0) return "none";
     for (const key of keys) {
       const end = prefixes.endOf(key);
@@ -48,17 +47,13 @@ export async function locateKeys(
  * @param use the prefixes that the client may write, and the keys that it wants to attach
  */
 export async function findDenial(
-  replica: LeasedKeys,
+  port: { locateKeys(id: bigint, set: KeySet): Promise<KeysLocation> },
   lease: LeaseRow,
-  use: {
-    readonly writable: KeySet;
-    readonly attached: readonly Uint8Array[];
-  },
+  { writable, attached }: { readonly writable: KeySet; readonly attached: readonly Uint8Array[] },
 ): Promise<string | null> {
-  const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
   const creator = decodeOwner(lease.owner).writable;
-  const keys = await locateKeys(replica, lease.id, writable);
+  const keys = await port.locateKeys(lease.id, writable);
   if (keys === "outside") return NEEDS_ALL_KEYS;
   // A client that may write every key that the lease's creator could write may use the lease.
   if (writable.covers(creator)) return null;

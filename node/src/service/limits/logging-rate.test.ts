@@ -12,11 +12,14 @@ test("log lines beyond the rate limit are suppressed, and the next line reports 
 
 test("a flood of failed requests adds few error lines", () => {
   const lines: object[] = [];
-  const log = limitErrorLines({
-    isLevelEnabled: () => true,
-    debug: () => undefined,
-    error: (fields) => lines.push(fields),
-  });
+  const log = limitErrorLines(
+    {
+      isLevelEnabled: () => true,
+      debug: () => undefined,
+      error: (fields) => lines.push(fields),
+    },
+    () => 0,
+  );
   for (let i = 0; i < 1000; i += 1) log.error({ i }, "request failed");
   assert.ok(lines.length >= 10 && lines.length < 1000, `${lines.length} lines`);
   assert.deepEqual(lines[0], { i: 0, suppressed: 0 });

@@ -44,13 +44,13 @@ export class LineLimit {
 const ERROR_LINES_MAX = 10;
 
 /** Wraps a log so that it writes at most ten error lines per second. */
-export function limitErrorLines(log: ApiLog): ApiLog {
+export function limitErrorLines(log: ApiLog, nowMs: () => number): ApiLog {
   const limit = new LineLimit(ERROR_LINES_MAX);
   return {
     isLevelEnabled: (level) => log.isLevelEnabled(level),
     debug: (fields, message) => log.debug(fields, message),
     error: (fields, message) => {
-      const suppressed = limit.admit(performance.now());
+      const suppressed = limit.admit(nowMs());
       if (suppressed !== null) log.error({ ...fields, suppressed }, message);
     },
   };

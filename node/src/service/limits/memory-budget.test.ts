@@ -186,7 +186,7 @@ test("pages of range reads get a quarter of the memory budget, and one page alwa
     const budget = new MemoryBudget({ memoryBudgetBytes: BUDGET_BYTES, pageBytesMax });
     for (const kind of kinds) fill(budget, kind);
     const built = Array.from({ length: 8 }, (_, at) =>
-      budget.pages.run(clientOf(`reader-${at}`), 60_000, async () => 0),
+      budget.pages.run({ identity: clientOf(`reader-${at}`), deadline: null }, async () => 0),
     );
     assert.equal(usageOf(budget, "page").bytes, slots * 4 * pageBytesMax);
     await Promise.all(built);

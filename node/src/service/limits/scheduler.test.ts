@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { realRuntime } from "../../runtime/index.ts";
 import {
   onBehalfOf,
   QUEUE_GUARANTEED_MS,
@@ -20,7 +21,11 @@ function setUp() {
     clock.nowMs += ms;
     return clock.iteration;
   };
-  return { scheduler: new Scheduler(() => clock.nowMs), clock, work };
+  return {
+    scheduler: new Scheduler({ ...realRuntime, monotonicMs: () => clock.nowMs }),
+    clock,
+    work,
+  };
 }
 
 test("reads that wait for the disk let the event loop continue between them", async () => {

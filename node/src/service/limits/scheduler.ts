@@ -8,6 +8,7 @@
  * Within a queue, clients take turns.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { Runtime } from "../../replica/index.ts";
 
 /** An object that identifies one client, or null for work that serves many clients or none. */
 export type TaskOwner = object | null;
@@ -76,7 +77,7 @@ export class TaskQueue {
     return new Promise((resolve, reject) => {
       const begin = (): void => {
         try {
-          resolve(this.#measure(task));
+          resolve(this.measure(task));
         } catch (error) {
           reject(error);
         }
@@ -128,7 +129,8 @@ export class TaskQueue {
     if (!this.hasTime) this.#slice.requestNext();
   }
 
-  #measure<T>(task: () => T): T {
+  /** Runs a task now, and counts its time against the current slice. */
+  measure<T>(task: () => T): T {
     const startedMs = this.#slice.monotonicMs();
     try {
       return task();
@@ -152,12 +154,12 @@ export class Scheduler {
   readonly frames: TaskQueue;
   readonly #queues: readonly TaskQueue[];
   readonly #slice: TimeSlice;
+  readonly #runtime: Runtime;
   #isNextRequested = false;
 
-  constructor(
-    monotonicMs: () => number = () => performance.now(),
-    clients: Contention = { isContended: false },
-  ) {
+  constructor(runtime: Runtime, clients: Contention = { isContended: false }) {
+    const monotonicMs = (): number => runtime.monotonicMs();
+    this.#runtime = runtime;
     this.#slice = { spentMs: 0, clients, monotonicMs, requestNext: () => this.#requestNext() };
     this.reads = new TaskQueue(this.#slice);
     this.sends = new TaskQueue(this.#slice);
@@ -170,7 +172,7 @@ export class Scheduler {
   #requestNext(): void {
     if (this.#isNextRequested) return;
     this.#isNextRequested = true;
-    setImmediate(() => this.#beginSlice());
+    this.#runtime.defer(() => this.#beginSlice());
   }
 
   #beginSlice(): void {

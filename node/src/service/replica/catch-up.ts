@@ -1,6 +1,6 @@
 /** Waits until the local replica is as current as a read or a backup requires. */
 
-import type { Consistency, StaleLimit, StateAge } from "../../replica/index.ts";
+import type { Consistency, Deadline, StaleLimit, StateAge } from "../../replica/index.ts";
 import { ReplicaError, type ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 
@@ -14,14 +14,14 @@ type Driver = Pick<ReplicaService, "status" | "stalenessMs" | "readBarrier">;
 export async function catchUp(
   replica: Driver,
   { revision, stale }: Consistency,
-  deadlineMs: number,
+  deadline: Deadline,
 ): Promise<StateAge | null> {
-  const age = stale === null ? null : await boundAge(replica, stale, deadlineMs);
+  const age = stale === null ? null : await boundAge(replica, stale, deadline);
   // Wait for a read barrier, except for a stale read of the latest data, or a read of a revision
   // that this node has applied, since a revision's data is the same on every node.
   const isCurrent =
     revision === null ? stale !== null : revision <= replica.status().state.revision;
-  if (!isCurrent) await replica.readBarrier(deadlineMs);
+  if (!isCurrent) await replica.readBarrier(deadline);
   return age;
 }
 
@@ -34,7 +34,7 @@ export async function catchUp(
 export async function catchUpForBackup(
   replica: Driver,
   stale: StaleLimit | null,
-  deadlineMs: number,
+  deadline: Deadline,
 ): Promise<StateAge | null> {
   const unapplied = (): number => {
     const { raft, state } = replica.status();
@@ -42,7 +42,7 @@ export async function catchUpForBackup(
   };
   if (stale?.maxAgeMs === null && unapplied() > 0) {
     try {
-      await replica.readBarrier(deadlineMs);
+      await replica.readBarrier(deadline);
     } catch (cause) {
       if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
       const detail =
@@ -53,21 +53,21 @@ export async function catchUpForBackup(
       if (unapplied() > 0) throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
     }
   }
-  return await catchUp(replica, { revision: null, stale }, deadlineMs);
+  return await catchUp(replica, { revision: null, stale }, deadline);
 }
 
 /** Makes sure that a stale read's data is recent enough. Waiting reads share one read barrier. */
 async function boundAge(
   replica: Driver,
   { maxAgeMs }: StaleLimit,
-  deadlineMs: number,
+  deadline: Deadline,
 ): Promise<StateAge> {
   const before = replica.stalenessMs();
   const isMet =
     before === null
       ? maxAgeMs === null && !replica.status().isRecovering
       : maxAgeMs === null || before <= maxAgeMs;
-  if (!isMet) await refresh(replica, maxAgeMs, deadlineMs);
+  if (!isMet) await refresh(replica, maxAgeMs, deadline);
   const ageMs = replica.stalenessMs();
   return ageMs === null ? "unknown" : Math.ceil(ageMs);
 }
@@ -75,10 +75,10 @@ async function boundAge(
 async function refresh(
   replica: Driver,
   maxAgeMs: number | null,
-  deadlineMs: number,
+  deadline: Deadline,
 ): Promise<void> {
   try {
-    await replica.readBarrier(deadlineMs);
+    await replica.readBarrier(deadline);
   } catch (cause) {
     if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
     const ageMs = replica.stalenessMs();

@@ -6,16 +6,16 @@
  * A copy is valid for `COPY_VALID_MS` from when shard 0 confirmed it, like a lease. A change that
  * can't reach a node waits for that long. So a valid copy has every acknowledged change.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { USERS_SEALING_NAME } from "../../kv/index.ts";
-import { type NodeService, ReplicaError, tolerate } from "../../replica/index.ts";
+import type { Runtime } from "../../replica/index.ts";
+import { Deadline, type NodeService, ReplicaError, tolerate } from "../../replica/index.ts";
 import { usersTag } from "../../shards/index.ts";
 import { type MemberQueries, noParameters, type Query } from "../admin/member-queries.ts";
 import { requireServing } from "../admin/port.ts";
+import type { ClientsOptions } from "../admission/clients.ts";
 import { ApiError } from "../api-error.ts";
 import type { Authorizer } from "../authorization.ts";
 import type { ShardAccess } from "../gate.ts";
-import type { ClientsOptions } from "../limits/clients.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 import { type Directory, decodeDirectory, EMPTY_DIRECTORY } from "./directory.ts";
 
@@ -38,6 +38,7 @@ export interface UsersCopy {
 }
 
 interface UserSyncOptions {
+  readonly runtime: Runtime;
   readonly node: NodeService;
   readonly authorizer: Pick<Authorizer, "setUsers">;
   readonly sealer: Sealer;
@@ -54,7 +55,7 @@ export class UserSync {
   #hasBeenValid = false;
   #isUnreadable = false;
   #isStopped = false;
-  #timer: NodeJS.Timeout | undefined;
+  #stopTimer: (() => void) | undefined;
 
   /** Create it before the watches, so that a revocation takes effect before later events. */
   constructor(queries: MemberQueries, options: UserSyncOptions) {
@@ -63,9 +64,9 @@ export class UserSync {
       name: "reloadUsers",
       request: noParameters,
       response: noParameters,
-      respond: () => this.current(TIMEOUT_MS).then(() => null),
+      respond: () => this.current(new Deadline(options.runtime, TIMEOUT_MS)).then(() => null),
     });
-    options.shards?.serveUsers?.((deadlineMs) => this.#reloadShard(deadlineMs));
+    options.shards?.serveUsers?.((deadline) => this.#reloadShard(deadline));
     options.node.applied.add(() => this.#follow());
     this.#follow();
   }
@@ -82,7 +83,8 @@ export class UserSync {
 
   /** Whether this node's copy is known to have every acknowledged change. */
   get isValid(): boolean {
-    if (this.#remote() !== null) return performance.now() - this.#confirmedAtMs < COPY_VALID_MS;
+    if (this.#remote() !== null)
+      return this.#options.runtime.monotonicMs() - this.#confirmedAtMs < COPY_VALID_MS;
     const replica = this.#options.node.replica();
     if (replica === null || (replica.stalenessMs() ?? COPY_VALID_MS) >= COPY_VALID_MS) return false;
     return (replica.position().state.settings.usersVersion ?? 0) === this.#copy?.version;
@@ -111,20 +113,19 @@ export class UserSync {
 
   stop(): void {
     this.#isStopped = true;
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
   }
 
   /** Returns the users and roles after all acknowledged changes. @throws ApiError, ReplicaError */
-  async current(deadlineMs: number): Promise<UsersCopy> {
+  async current(deadline: Deadline): Promise<UsersCopy> {
     const { node } = this.#options;
     const replica = requireServing(node, node.replica());
     const remote = this.#remote();
     if (remote === null) {
-      await replica.readBarrier(deadlineMs);
+      await replica.readBarrier(deadline);
       return this.#readLocal(replica);
     }
-    const [known, askedAtMs] = [this.#copy, performance.now()];
-    const deadline = remote.deadline(deadlineMs);
+    const [known, askedAtMs] = [this.#copy, this.#options.runtime.monotonicMs()];
     const { version, sealed } = await remote.home.call("users", known?.tag ?? NOTHING, deadline);
     const copy = this.#open(version, sealed, known);
     // A response can be older than a concurrent one. Otherwise, a lower version is from a recovery.
@@ -134,8 +135,8 @@ export class UserSync {
   }
 
   /** Like `current`, but without a leader it throws NO_LEADER, as the write itself would. */
-  beforeWrite(deadlineMs: number): Promise<UsersCopy> {
-    return this.current(deadlineMs).catch((error: unknown) => {
+  beforeWrite(deadline: Deadline): Promise<UsersCopy> {
+    return this.current(deadline).catch((error: unknown) => {
       const isLate = error instanceof ReplicaError && error.code === "DEADLINE_EXCEEDED";
       if (!isLate || this.#options.node.replica()?.status().raft.leader !== null) throw error;
       throw new ReplicaError("NO_LEADER", "no leader was known before the deadline");
@@ -146,45 +147,44 @@ export class UserSync {
    * Waits until each node has loaded a committed change, or its copy has expired.
    * @throws ApiError OUTCOME_UNKNOWN if that takes longer than the deadline
    */
-  async announce(deadlineMs: number): Promise<void> {
-    const expiresAtMs = performance.now() + EXPIRY_MS;
-    const timeoutMs = Math.min(Math.ceil(deadlineMs / 2), TIMEOUT_MS);
+  async announce(deadline: Deadline): Promise<void> {
+    const expiry = deadline.detached(EXPIRY_MS);
+    const patience = deadline.within(Math.min(deadline.leftMs / 2, TIMEOUT_MS));
     const topology = this.#options.shards?.current()?.topology;
     const others = topology?.shards
       .filter((shard) => shard !== topology.own)
-      .map((shard) => shard.call("reloadUsers", null, topology.deadline(timeoutMs)));
-    if (await allSucceed([this.#reloadShard(timeoutMs), ...(others ?? [])])) return;
-    if (deadlineMs < EXPIRY_MS) {
+      .map((shard) => shard.call("reloadUsers", null, patience));
+    if (await allSucceed([this.#reloadShard(patience), ...(others ?? [])])) return;
+    if (deadline.endsAtMs >= expiry.endsAtMs) await deadline.sleep(expiry.leftMs);
+    if (deadline.endsAtMs < expiry.endsAtMs || deadline.isCanceled) {
       const why = "the change is stored, but a node that doesn't respond may not enforce it yet";
       const remedy = `repeat it with a timeout of more than ${Math.ceil(EXPIRY_MS / 1000)} s`;
       throw new ApiError("OUTCOME_UNKNOWN", `${why}: ${remedy}`, { outcome: "unknown" });
     }
-    await sleep(Math.max(0, expiresAtMs - performance.now()));
   }
 
   /** Makes all members of this node's shard load the users. @throws if one of them doesn't */
-  async #reloadShard(timeoutMs: number): Promise<null> {
+  async #reloadShard(deadline: Deadline): Promise<null> {
     const { node } = this.#options;
-    const endsAtMs = performance.now() + timeoutMs;
     const replica = requireServing(node, node.replica());
     // Pass a read barrier first, or the list may lack a new member.
-    await replica.readBarrier(timeoutMs);
-    const leftMs = Math.max(1, Math.floor(endsAtMs - performance.now()));
+    await replica.readBarrier(deadline);
     const { members } = replica.status().raft.configuration;
     const reloads = members
       .filter(({ name }) => name !== node.name)
-      .map(({ id }) => this.#reload(id, null, leftMs));
-    if (await allSucceed([this.current(leftMs), ...reloads])) return null;
+      .map(({ id }) => this.#reload(id, null, deadline));
+    if (await allSucceed([this.current(deadline), ...reloads])) return null;
     throw new ReplicaError("DEADLINE_EXCEEDED", "a member hasn't loaded the users");
   }
 
   async #poll(): Promise<void> {
+    const { runtime } = this.#options;
     if (this.#remote() === null) this.#follow();
-    else await this.current(TIMEOUT_MS).catch(tolerate);
+    else await this.current(new Deadline(runtime, TIMEOUT_MS)).catch(tolerate);
     this.#hasBeenValid ||= this.isValid;
     if (this.#isStopped) return;
     const waitMs = this.#copy === null ? POLL_MS.unloaded : POLL_MS.loaded;
-    this.#timer = setTimeout(() => void this.#poll(), waitMs).unref();
+    this.#stopTimer = runtime.after(waitMs, () => void this.#poll(), "background");
   }
 
   /** Returns the store's topology if this node belongs to a shard other than shard 0. */

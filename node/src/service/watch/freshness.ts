@@ -4,6 +4,7 @@
  * the periodic read barriers of the health check keep low (`DataAge` in replica/).
  */
 import type { Config } from "../../config/index.ts";
+import type { Runtime } from "../../replica/index.ts";
 import type { AdminPort } from "../admin/port.ts";
 import { ApiError } from "../api-error.ts";
 
@@ -19,11 +20,17 @@ const ELECTION_TIMEOUTS = 5;
 const APPLYING_AGE_MS_MAX = 30_000;
 
 export class Freshness {
+  readonly #runtime: Runtime;
   readonly #node: AdminPort;
   readonly #ageMsMax: number;
   readonly #checkMs: number;
 
-  constructor(node: AdminPort, { raft, replica }: Pick<Config, "raft" | "replica">) {
+  constructor(
+    node: AdminPort,
+    { raft, replica }: Pick<Config, "raft" | "replica">,
+    runtime: Runtime,
+  ) {
+    this.#runtime = runtime;
     this.#node = node;
     this.#ageMsMax = replica.healthCheckMs + ELECTION_TIMEOUTS * raft.electionTimeoutMs;
     this.#checkMs = raft.electionTimeoutMs / 4;
@@ -58,10 +65,9 @@ export class Freshness {
 
   /** Calls `onStale` at each check that finds this node stale. Returns a function to stop. */
   monitor(onStale: (problem: ApiError) => void): () => void {
-    const timer = setInterval(() => {
+    return this.#runtime.every(this.#checkMs, () => {
       const problem = this.problem();
       if (problem !== null) onStale(problem);
-    }, this.#checkMs).unref();
-    return () => clearInterval(timer);
+    });
   }
 }

@@ -3,21 +3,22 @@
  * between the parts of a revision, so a stream that waited for a slow shard there would delay all
  * of its watches. What doesn't fit in the memory budget is still read while it's sent.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { toRevision } from "../../kv/index.ts";
-import { ReplicaError } from "../../replica/index.ts";
+import type { Runtime } from "../../replica/index.ts";
+import { ReplicaError, sleep } from "../../replica/index.ts";
 import type { MemoryClient } from "../limits/memory-budget.ts";
-import type { WatchBuffers } from "../limits/watch-buffers.ts";
 import type { Change } from "./changes.ts";
 import type { Preloaded, WatchPage } from "./cursor.ts";
 import { CHANGE_BYTES } from "./history.ts";
 import { resultBytes, type ValueReadAhead } from "./read-ahead.ts";
+import type { WatchBuffers } from "./watch-buffers.ts";
 
 const RETRY_MS = 100;
 /** After this many bytes, only the first revision is read to its end. */
 const AHEAD_BYTES = 1024 * 1024;
 
 interface PreloadOptions {
+  readonly runtime: Runtime;
   readonly values: ValueReadAhead;
   readonly buffers: WatchBuffers;
   readonly owner: MemoryClient;
@@ -95,7 +96,7 @@ export class Preload {
 
   /** Repeats a read while its shard is down. Returns null once the watch is closed. */
   async #persist<T>(read: () => Promise<T>): Promise<T | null> {
-    for (; !this.#isClosed; await sleep(RETRY_MS, undefined, { ref: false })) {
+    for (; !this.#isClosed; await sleep(this.#options.runtime, RETRY_MS, "background")) {
       try {
         return await read();
       } catch (error) {

@@ -4,8 +4,9 @@
  */
 import { LRUCache } from "lru-cache";
 import { type Revision, toRevision } from "../../kv/index.ts";
-import type { GetResult } from "../../replica/index.ts";
+import type { Deadline, GetResult } from "../../replica/index.ts";
 import type { Shards } from "../../shards/index.ts";
+import { READ_MS } from "../../shards/index.ts";
 import { type Change, toOrder } from "./changes.ts";
 import { DeletedRecords } from "./deleted-records.ts";
 
@@ -21,6 +22,7 @@ export function resultBytes(result: GetResult, key: string): number {
 
 export class ValueReadAhead {
   readonly #reads: Shards["reads"];
+  readonly #deadline: () => Deadline;
   /** Maps a watch event to its page of events, so the whole page's values are fetched at once. */
   readonly #pages = new WeakMap<Change, WeakRef<readonly Change[]>>();
   readonly #loading = new Map<string, Promise<GetResult>>();
@@ -32,9 +34,12 @@ export class ValueReadAhead {
   readonly #pinned = new Map<string, { readonly result: GetResult; watches: number }>();
   readonly #deleted: DeletedRecords;
 
-  constructor(reads: Shards["reads"]) {
+  constructor({ reads, topology }: Shards) {
+    this.#deadline = () => topology.deadline(READ_MS);
     this.#reads = reads;
-    this.#deleted = new DeletedRecords((request) => reads.scanAt(request, request.revision));
+    this.#deleted = new DeletedRecords((scan) =>
+      reads.scanAt(scan, scan.revision, this.#deadline()),
+    );
   }
 
   /** Announces that a watch is about to read the values of these changes, in order. */
@@ -78,7 +83,7 @@ export class ValueReadAhead {
       .slice(next, next + READS_MAX)
       .filter((one) => (back === 0 ? one.type === "put" : !one.created))
       .map((one) => ({ key: one.key, revision: toRevision(one.revision - back) }));
-    const results = await this.#reads.getSome([own, ...ahead]);
+    const results = await this.#reads.getSome([own, ...ahead], this.#deadline());
     for (const [read, result] of results) {
       // Copy the value, because it's a view that would keep its whole frame in memory.
       const copy =
@@ -87,6 +92,6 @@ export class ValueReadAhead {
           : result;
       this.#results.set(`${read.revision} ${toOrder(read.key)}`, copy);
     }
-    return results.get(own) ?? (await this.#reads.getAt(own, "retained"));
+    return results.get(own) ?? (await this.#reads.getAt(own, "retained", this.#deadline()));
   }
 }

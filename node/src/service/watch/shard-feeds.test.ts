@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ALL_KEYS, type Interval } from "../../kv/index.ts";
+import { realRuntime } from "../../runtime/index.ts";
 import type { Watch } from "./cursor.ts";
 import { WatchedRange } from "./range-index.ts";
 import { ShardFeeds } from "./shard-feeds.ts";
@@ -23,7 +24,10 @@ test("a watch switches to a new shard that reuses a removed shard's number, even
     route: () => [],
     membersOf: (): unknown => topology.shards,
   };
-  const feeds = new ShardFeeds({ shards: { topology }, cacheBytes: 1024 } as never);
+  const feeds = new ShardFeeds({
+    shards: { topology, options: { runtime: realRuntime } },
+    cacheBytes: 1024,
+  } as never);
   const range = new WatchedRange({ start: new Uint8Array(0), end: new Uint8Array(0) }, null);
   const watch = { range, identity: {}, progress: 1, dispatcher: null, become: () => undefined };
   feeds.place(watch as unknown as Watch);

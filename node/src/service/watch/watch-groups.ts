@@ -1,8 +1,8 @@
 /** Summarizes the open watches for administrators: grouped by client and keys, slowest first. */
 import { prefixEnd, WATCH_GROUPS_MAX, type WatchGroup } from "@kvcluster/protocol";
 import type { Identity, KeyRange } from "../authorization.ts";
+import { clientKey } from "../context.ts";
 import { keyToJson } from "../kv/keys.ts";
-import { clientKey } from "../limits/clients.ts";
 
 interface Member {
   readonly identity: Identity;

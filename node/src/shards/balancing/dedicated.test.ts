@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, put } from "../../../testing/mvcc/state.ts";
-import { DEADLINE_MS, MemoryShards } from "../../../testing/shards/memory-shards.ts";
+import { MemoryShards } from "../../../testing/shards/memory-shards.ts";
 import { merged, prefixInterval } from "../../kv/index.ts";
 import { stateOf } from "../routing/topology.ts";
 import { isSettled } from "./coordinator.ts";
@@ -11,7 +11,7 @@ test("a dedicated shard ends up with only its prefix, until that is moved again"
   const store = await MemoryShards.start();
   const { admin, topology } = store.at(0).shards;
   for (const key of ["1/k", "t/k"]) await store.run(store.write(put(key, "v")));
-  await store.run(admin.dedicate(bytes("t/"), 1, DEADLINE_MS));
+  await store.run(admin.dedicate(bytes("t/"), 1, store.deadline()));
   const owned = () => merged(stateOf(topology.shards[1] ?? assert.fail()).owned);
   const isAlone = () => owned().length === 1 && owned()[0]?.start === "t/";
   await store.run(store.until(() => isAlone() && isSettled(topology.map)));
@@ -19,9 +19,9 @@ test("a dedicated shard ends up with only its prefix, until that is moved again"
   assert.equal(await store.run(store.versionOf("1/k")), 1);
 
   const conflict = { code: "SHARDING_CONFLICT" };
-  await assert.rejects(store.run(admin.move(bytes("x/"), 1, DEADLINE_MS)), conflict);
-  await assert.rejects(store.run(admin.move(bytes("t/part/"), 2, DEADLINE_MS)), conflict);
-  await assert.rejects(store.run(admin.dedicate(bytes("x/"), 0, DEADLINE_MS)), {
+  await assert.rejects(store.run(admin.move(bytes("x/"), 1, store.deadline())), conflict);
+  await assert.rejects(store.run(admin.move(bytes("t/part/"), 2, store.deadline())), conflict);
+  await assert.rejects(store.run(admin.dedicate(bytes("x/"), 0, store.deadline())), {
     code: "SHARDING_INVALID",
   });
   await store.run(store.move("t/", 0));
@@ -31,8 +31,8 @@ test("a dedicated shard ends up with only its prefix, until that is moved again"
 test("canceling the move to a dedicated shard releases the shard", async () => {
   const store = await MemoryShards.start();
   const { admin, topology } = store.at(0).shards;
-  await store.run(admin.dedicate(bytes("t/"), 1, DEADLINE_MS));
-  await store.run(admin.cancel(DEADLINE_MS));
+  await store.run(admin.dedicate(bytes("t/"), 1, store.deadline()));
+  await store.run(admin.cancel(store.deadline()));
   await store.run(store.until(() => isSettled(topology.map)));
   assert.deepEqual(topology.map.dedicated, []);
 });

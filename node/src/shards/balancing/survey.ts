@@ -39,7 +39,9 @@ export async function survey(topology: Topology, shard: ShardClient): Promise<Su
       ? null
       : shard.callLeader("census", null, topology.deadline(SURVEY_MS)).catch(tolerate),
     ...links.map((link) =>
-      link.call("load", null, { deadlineMs: SURVEY_MS, minIndex: 0 }).catch(tolerate),
+      link
+        .call("load", null, { deadline: topology.deadline(SURVEY_MS), minIndex: 0 })
+        .catch(tolerate),
     ),
   ]);
   const state = stateOf(shard);

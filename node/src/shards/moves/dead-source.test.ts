@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_SIZE, outcomeOf, ShardedStore } from "../../../testing/mvcc/sharded-store.ts";
 import { bytes, put } from "../../../testing/mvcc/state.ts";
-import { DEADLINE_MS, kindOf, MemoryShards } from "../../../testing/shards/memory-shards.ts";
+import { kindOf, MemoryShards } from "../../../testing/shards/memory-shards.ts";
 import { keyInterval, owns } from "../../kv/index.ts";
 import { ReplicaError, sleep } from "../../replica/index.ts";
 import { Coordinator, isSettled } from "../balancing/coordinator.ts";
@@ -38,7 +38,7 @@ async function killSourceAtHandover(store: MemoryShards): Promise<void> {
   await store.run(store.write(put("1/k", "v")));
   const source = store.at(1);
   store.at(0).onProposal = (command) => kindOf(command) === "handover" && source.stop();
-  await store.run(store.at(0).shards.admin.move(bytes("1/"), 2, DEADLINE_MS));
+  await store.run(store.at(0).shards.admin.move(bytes("1/"), 2, store.deadline()));
   await until(store, () => source.isStopped);
   store.at(0).onProposal = () => undefined;
 }
@@ -78,7 +78,7 @@ test("a read waits for a range's next owner, although a dead former owner still 
   await until(store, () => isSettled(topology.map));
   await store.run(store.move("1/", 0));
   const unblock = block(store, 2, "adopt");
-  await store.run(admin.move(bytes("1/"), 2, DEADLINE_MS));
+  await store.run(admin.move(bytes("1/"), 2, store.deadline()));
   await until(store, () => !ownersOf(store, "1/k").includes(0));
   store.runtime.after(TICK_MS, unblock);
   assert.equal(await store.run(store.versionOf("1/k")), 1);
@@ -92,7 +92,7 @@ test("no move starts from a returned source's claim to a range that it has yet t
   await store.restart(1);
   const unblock = block(store, 1, "release");
   await until(store, () => topology.shards[1]?.isDown === false);
-  await store.run(admin.move(bytes("1/"), 0, DEADLINE_MS));
+  await store.run(admin.move(bytes("1/"), 0, store.deadline()));
   const latestMove = () => topology.map.move ?? topology.map.last?.move;
   await until(store, () => latestMove()?.to === 0);
   assert.equal(latestMove()?.from, 2);
@@ -107,7 +107,7 @@ test("a coordinator whose replica lags doesn't cancel a move that was handed ove
   const lagging = replica.position();
   const unblock = block(store, 2, "adopt");
   await killSourceAtHandover(store);
-  await store.run(shards.admin.cancel(DEADLINE_MS));
+  await store.run(shards.admin.cancel(store.deadline()));
   await until(store, () => shards.topology.shards[1]?.isDown === true);
   // A new leader can learn the latest map from another shard, before it has applied its own log.
   const driver = () => Object.assign(Object.create(replica), { position: () => lagging });
@@ -128,7 +128,7 @@ async function killAtHandover(store: MemoryShards, ...shards: readonly number[])
   store.at(0).onProposal = (command) => {
     if (kindOf(command) === "handover") for (const shard of shards) store.at(shard).stop();
   };
-  await store.run(store.at(0).shards.admin.move(bytes("1/a"), 2, DEADLINE_MS));
+  await store.run(store.at(0).shards.admin.move(bytes("1/a"), 2, store.deadline()));
   await until(store, () => store.at(2).isStopped);
   store.at(0).onProposal = () => undefined;
   await until(store, () => isSettled(store.at(0).shards.topology.map));

@@ -23,8 +23,8 @@ class World {
     for (let batch = 0; batch < batches; batch += 1) this.pacer.onBatch(RANGE, false);
   }
 
-  async write(command: Command, deadlineMs = 60_000): Promise<void> {
-    await this.pacer.admit(command, new Deadline(this.runtime, deadlineMs));
+  async write(command: Command, timeoutMs = 60_000): Promise<void> {
+    await this.pacer.admit(command, new Deadline(this.runtime, timeoutMs));
     this.admitted += 1;
   }
 

@@ -20,7 +20,7 @@ import {
   toBound,
   toRevision,
 } from "../../kv/index.ts";
-import type { ReplicaPort, StateReader } from "../../replica/index.ts";
+import type { Deadline, ReplicaPort, StateReader } from "../../replica/index.ts";
 import type { RequestOf } from "../rpc/calls.ts";
 
 type BatchLimit = "eventBytes" | "changedBytes" | "pageBytes" | "pageKeys" | "records";
@@ -43,9 +43,15 @@ const DELETED = {
   value: new Uint8Array(0),
 };
 
+/** The local replica, and the deadline of the call that reads it. */
+interface BatchSource {
+  readonly replica: ReplicaPort;
+  readonly deadline: Deadline;
+}
+
 /** Reads the next keys to copy to another shard. The caller must pass a read barrier first. */
 export async function readBatch(
-  port: ReplicaPort,
+  port: BatchSource,
   reader: StateReader,
   { range, cursor }: RequestOf<"readBatch">,
 ): Promise<CopiedBatch | null> {
@@ -74,11 +80,11 @@ interface Part<Next> {
 }
 
 async function readChanged(
-  port: ReplicaPort,
+  port: BatchSource,
   copied: Interval,
   from: EventPosition,
 ): Promise<Part<EventPosition> | null> {
-  const result = await port.events(from, BATCH.eventBytes);
+  const result = await port.replica.events(from, BATCH.eventBytes);
   if (result.type === "compacted") return null;
   const seen = new Set<string>();
   const events = result.events.filter((event) => {
@@ -88,7 +94,10 @@ async function readChanged(
   const changes: ImportedChange[] = [];
   for (let bytes = 0; changes.length < events.length; ) {
     const part = events.slice(changes.length, changes.length + KEYS_PER_READ);
-    const { records } = await port.getMany(part.map(({ key }) => key));
+    const { records } = await port.replica.getMany(
+      part.map(({ key }) => key),
+      port.deadline,
+    );
     for (const [at, { key, revision, sub }] of part.slice(0, records.length).entries()) {
       if (bytes >= BATCH.changedBytes) return { changes, next: { revision, sub } };
       const record = records[at] ?? DELETED;
@@ -99,17 +108,20 @@ async function readChanged(
   return { changes, next: result.next };
 }
 
-async function readPage(port: ReplicaPort, { start, end }: Interval): Promise<Part<string>> {
+async function readPage(port: BatchSource, { start, end }: Interval): Promise<Part<string>> {
   if (start >= end) return { changes: [], next: end };
-  const page = await port.scan({
-    start: fromBound(start),
-    end: fromBound(end),
-    revision: null,
-    limit: BATCH.pageKeys,
-    bytesMax: BATCH.pageBytes,
-    keysOnly: false,
-    countMax: 0,
-  });
+  const page = await port.replica.scan(
+    {
+      start: fromBound(start),
+      end: fromBound(end),
+      revision: null,
+      limit: BATCH.pageKeys,
+      bytesMax: BATCH.pageBytes,
+      keysOnly: false,
+      countMax: 0,
+    },
+    port.deadline,
+  );
   if (page.type === "failed") throw new Error(`the latest revision can't be read: ${page.code}`);
   const last = page.rows.at(-1);
   return {

@@ -93,7 +93,7 @@ test("a shard that was rolled back serves again after a recovery, which reports 
   assert.deepEqual(downOn(store, 0), [false, true, false]);
   await store.restart(1, snapshot, "a".repeat(32));
   const { admin, topology } = store.at(0).shards;
-  await store.run(admin.recover(addressesOf(store), DEADLINE_MS));
+  await store.run(admin.recover(addressesOf(store), store.deadline()));
   await idle(store);
   await store.run(store.write(put("1/k", "v")));
   assert.equal(await store.run(store.versionOf("1/k")), 2);
@@ -110,9 +110,9 @@ test("a new leader that has yet to apply its log isn't taken for rolled back", a
   const { replica, shards } = store.at(1);
   const readBarrier = replica.readBarrier.bind(replica);
   const applying = sleep(store.runtime, CLOCK_MS).then(async () => {
-    for (const command of unapplied) await replica.propose(command, DEADLINE_MS);
+    for (const command of unapplied) await replica.propose(command, store.deadline());
   });
-  replica.readBarrier = (deadlineMs) => applying.then(() => readBarrier(deadlineMs));
+  replica.readBarrier = (deadline) => applying.then(() => readBarrier(deadline));
   await store.run(shards.topology.own.sync(deadlineOf(store)));
   assert.equal(await store.run(store.versionOf("1/k")), 2);
 });
@@ -191,7 +191,7 @@ for (const isRolledBack of [true, false]) {
       settings,
       configurationIndex: toLogIndex(2),
     } as const;
-    await store.run(store.at(0).replica.propose(upgrade, DEADLINE_MS));
+    await store.run(store.at(0).replica.propose(upgrade, store.deadline()));
     const snapshot = [...store.at(0).commands];
     await store.run(store.write(put("1/k", "v")));
     for (const shard of [1, 2]) store.at(shard).stop();
@@ -217,7 +217,7 @@ test("after the recovery of a rolled-back shard 0, revisions continue above all 
   await store.restart(0, snapshot);
   await idle(store);
   await store.restart(0, snapshot, "a".repeat(32));
-  await store.run(store.at(1).shards.admin.recover(addressesOf(store), DEADLINE_MS));
+  await store.run(store.at(1).shards.admin.recover(addressesOf(store), store.deadline()));
   await idle(store);
   for (const key of ["k", "1/k"])
     assert.ok((await store.run(store.write(put(key, "v")))).revision > revision);
@@ -230,9 +230,9 @@ test("a new leader of shard 0 that has yet to apply its log isn't taken for roll
   const { replica } = store.at(0);
   const readBarrier = replica.readBarrier.bind(replica);
   const applying = sleep(store.runtime, CLOCK_MS).then(async () => {
-    for (const command of unapplied) await replica.propose(command, DEADLINE_MS);
+    for (const command of unapplied) await replica.propose(command, store.deadline());
   });
-  replica.readBarrier = (deadlineMs) => applying.then(() => readBarrier(deadlineMs));
+  replica.readBarrier = (deadline) => applying.then(() => readBarrier(deadline));
   await store.run(store.write(put("k", "v")));
   assert.equal(await store.run(store.versionOf("k")), 3);
 });
@@ -243,7 +243,7 @@ test("a shard that has skipped revisions by itself doesn't make shard 0 look rol
   const [expected, { owned: ranges, map }] = [fingerprintOf(state), state];
   const reset = { expected, ranges, map, revision: 1000, move: map.version, isOrdered: false };
   const command = { type: "shard", step: { type: "reset", ...reset } } as const;
-  await store.run(store.at(1).replica.propose(command, DEADLINE_MS));
+  await store.run(store.at(1).replica.propose(command, store.deadline()));
   await idle(store);
   assert.ok((await store.run(store.write(put("k", "v")))).revision > 1000);
 });

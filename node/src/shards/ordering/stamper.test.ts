@@ -7,8 +7,8 @@ import { creating, outcomeOf, partOf, ShardedStore } from "../../../testing/mvcc
 import { put } from "../../../testing/mvcc/state.ts";
 import type { Command, CommandResult } from "../../kv/index.ts";
 import { type RaftStatus, toLogIndex, toTerm } from "../../raft/index.ts";
-import { ReplicaError } from "../../replica/index.ts";
-import { createRealRuntime } from "../../server/real-runtime.ts";
+import { Deadline, ReplicaError } from "../../replica/index.ts";
+import { realRuntime } from "../../runtime/index.ts";
 import type { ReplicaOptions } from "../ports.ts";
 import type { RequestOf } from "../rpc/calls.ts";
 import { LockQueue } from "./lock-queue.ts";
@@ -35,7 +35,7 @@ class World {
     const home = new Sequencer(this.#optionsOf(0));
     const call = async (_: string, request: RequestOf<"reserve">) => {
       this.calls.push(request.reservation.count);
-      const response = await home.reserve(request, 1000);
+      const response = await home.reserve(request, this.deadline());
       await this.onResponse();
       return response;
     };
@@ -49,7 +49,11 @@ class World {
   }
 
   write(command: Command, isPatient = true): Promise<CommandResult> {
-    return this.locks.propose({ command, writer: null }, 1000, isPatient);
+    return this.locks.propose({ command, writer: null }, this.deadline(), isPatient);
+  }
+
+  deadline(): Deadline {
+    return new Deadline(this.#optionsOf(0).runtime, 1000);
   }
 
   #optionsOf(number: number): ReplicaOptions {
@@ -76,7 +80,7 @@ class World {
       ...{ shard: number, clusterId: String(number).repeat(32) },
       ...{ driver: () => replica, port: () => replica },
       runtime: {
-        ...createRealRuntime(assert.fail),
+        ...realRuntime,
         monotonicMs: () => this.nowMs,
         defer: queueMicrotask,
       },
@@ -111,7 +115,7 @@ test("a barrier closes the store's revision, and writes to no log once shard 0 k
   const { revision } = world.store.write(0, put("a", "v"));
   const indexes = () => world.store.shards.map(({ machine }) => machine.summary.appliedIndex);
   const before = indexes();
-  await world.stamper.barrier(1000);
+  await world.stamper.barrier(world.deadline());
   assert.deepEqual([world.stamper.closed, indexes()], [revision, before]);
   await world.stamper.logClosed();
   assert.equal(world.shard.revision, revision);
@@ -123,7 +127,7 @@ test("a barrier waits for earlier writes that have a revision but aren't applied
   world.onProposal = () => log.promise;
   const write = world.write(put("m", "v"));
   await nextTurn();
-  const barrier = world.stamper.barrier(1000);
+  const barrier = world.stamper.barrier(world.deadline());
   assert.deepEqual([await isPending(barrier), world.stamper.closed], [true, 0]);
   log.resolve();
   await barrier;
@@ -137,7 +141,7 @@ test("a write with an unknown outcome can't be applied after a barrier has close
     if (lost.push(command) === 1) throw new ReplicaError("OUTCOME_UNKNOWN", "it timed out");
   };
   await assert.rejects(world.write(put("m", "v")), { code: "OUTCOME_UNKNOWN" });
-  await world.stamper.barrier(1000);
+  await world.stamper.barrier(world.deadline());
   assert.equal(outcomeOf(world.shard.append(lost[0] ?? assert.fail())), "WRONG_SHARD");
 });
 
@@ -148,7 +152,7 @@ test("a barrier applies all earlier decisions, even if they need several respons
     store.home.apply({ type: "grantLease", lease, ttlMs: 1, owner: "", leasesMax: 1000 });
     store.home.step({ type: "attach", shard: 1, leases: [{ lease, prefix: "" }] });
   }
-  await world.stamper.barrier(1000);
+  await world.stamper.barrier(world.deadline());
   assert.deepEqual([world.shard.machine.summary.leases, world.calls], [300, [0, 0]]);
 });
 
@@ -158,7 +162,7 @@ test("neither a write nor a barrier overtakes a decision whose proposal was reje
   const { revision } = world.store.commit(7);
   const rejections = [new ReplicaError("OVERLOADED", "the queue is full")];
   world.onProposal = async () => assert.ifError(rejections.pop());
-  const [write, barrier] = [world.write(put("n", "v")), world.stamper.barrier(1000)];
+  const [write, barrier] = [world.write(put("n", "v")), world.stamper.barrier(world.deadline())];
   await assert.rejects(barrier, { code: "NO_LEADER" });
   assert.equal(outcomeOf(await write), "WRONG_SHARD");
   assert.equal(outcomeOf(await world.write(put("n", "v"))), "put");
@@ -174,7 +178,7 @@ test("a write to a locked key waits without calling shard 0, and follows the par
   world.locks.tick();
   assert.deepEqual([await isPending(write), world.calls.length], [true, length]);
   const { revision } = world.store.commit(7);
-  await world.stamper.barrier(1000);
+  await world.stamper.barrier(world.deadline());
   assert.partialDeepStrictEqual(await write, { revision: revision + 1, created: false });
 });
 
@@ -236,10 +240,10 @@ test("a replaced leader serves no read, but the leader of a rebuilt shard with a
   const world = new World();
   world.store.reserve(1, { term: 5 });
   world.onConfirm = () => Promise.reject(new ReplicaError("NO_LEADER", "no quorum responds"));
-  await assert.rejects(world.stamper.barrier(1000), { code: "NO_LEADER" });
+  await assert.rejects(world.stamper.barrier(world.deadline()), { code: "NO_LEADER" });
   assert.equal(world.stamper.closed, 0);
   world.onConfirm = async () => undefined;
-  await world.stamper.barrier(1000);
+  await world.stamper.barrier(world.deadline());
   assert.equal(world.stamper.closed, world.store.home.revision);
 });
 
@@ -250,7 +254,7 @@ test("revisions that were reserved in an earlier term aren't used", async () => 
   };
   await assert.rejects(world.write(put("m", "v")), { code: "NO_LEADER" });
   world.role = "follower";
-  await assert.rejects(world.stamper.barrier(1000), { code: "NO_LEADER" });
+  await assert.rejects(world.stamper.barrier(world.deadline()), { code: "NO_LEADER" });
   assert.equal(world.store.modRevision(1, "m"), 0);
 });
 
@@ -258,7 +262,7 @@ test("if shard 0 hangs, requests fail at their deadline, and its late response w
   const world = new World();
   const response = Promise.withResolvers<void>();
   world.onResponse = () => response.promise;
-  const requests = [world.write(put("m", "v")), world.stamper.barrier(1000)];
+  const requests = [world.write(put("m", "v")), world.stamper.barrier(world.deadline())];
   await nextTurn();
   requests.push(world.write(put("n", "v")));
   world.nowMs = 1000;
@@ -273,7 +277,7 @@ test("while a backup has paused shard 0, writes wait and reads go on", async () 
   const world = new World();
   const { revision } = world.store.home.step({ type: "pause" });
   const write = world.write(put("m", "v"));
-  await world.stamper.barrier(1000);
+  await world.stamper.barrier(world.deadline());
   assert.deepEqual([await isPending(write), world.stamper.closed], [true, revision]);
   world.store.home.step({ type: "resume", revision });
   world.stamper.tick();

@@ -25,9 +25,8 @@ import {
   toRevision,
   WriteSet,
 } from "../../kv/index.ts";
-import type { KeyValue } from "../../replica/index.ts";
+import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import type { Reads } from "./reads.ts";
 import type { Piece } from "./topology.ts";
 
 export type SpanningCommand = Extract<
@@ -51,7 +50,7 @@ export interface Branch extends RangeLimits {
 export interface Snapshot {
   readonly revision: Revision;
   readonly compactRevision: number;
-  readonly reads: Reads;
+  scan(request: ScanRequest): Promise<ScanResult>;
   /** Splits a range among its current owners, or returns null if a key has none right now. */
   route(range: KeySpan): readonly Piece[] | null;
 }
@@ -241,11 +240,11 @@ class Chooser {
   }
 
   async #page(range: KeySpan): Promise<Page> {
-    const { reads, revision } = this.#snapshot;
+    const { scan, revision } = this.#snapshot;
     if (isEmptySpan(range)) return { rows: [], rest: null };
     const { start, end } = range;
     const bounds = end === null ? { end: nextKey(start), limit: 1 } : { end, limit: PAGE_KEYS };
-    const page = await reads.scanAt({ ...PAGE, start, ...bounds, revision }, revision);
+    const page = await scan({ ...PAGE, start, ...bounds, revision });
     // The snapshot was compacted meanwhile, so start over with a new one.
     if (page.type === "failed") throw new Rejected("WRONG_SHARD");
     const last = page.more && end !== null ? page.rows.at(-1) : undefined;

@@ -13,7 +13,7 @@ test("a revocation doesn't count another client's write if its lease was just re
   await store.run(store.write({ ...putIf([]), success: [putOf("1/red/a", { lease: 7n })] }));
   const { leases } = store.at(0).shards;
   const replaceAfterRead = async (ids: readonly bigint[]) => {
-    const rows = await leases.get(ids);
+    const rows = await leases.get(ids, store.deadline());
     assert.equal(countOf(await store.write(revoke)), 1);
     await store.write(grant);
     await store.write(putIf([], "1/blue/a", "1/blue/b"));

@@ -17,9 +17,9 @@ import {
   type Revision,
   toBound,
 } from "../../kv/index.ts";
+import type { LeasedKeysRequest } from "../../replica/index.ts";
 import { type Deadline, type LeaseRow, tolerate } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { BACKGROUND_MS, READ_MS } from "../tasks.ts";
 import { stateOf, type Topology } from "./topology.ts";
 
 /** The longest prefix that shard 0 records for a host. */
@@ -50,24 +50,19 @@ export class ShardedLeases {
     this.#topology = topology;
   }
 
-  get(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
-    return this.#topology.home.call("getLeases", ids, this.#topology.deadline(READ_MS));
+  get(ids: readonly bigint[], deadline: Deadline): Promise<readonly (LeaseRow | undefined)[]> {
+    return this.#topology.home.call("getLeases", ids, deadline);
   }
 
-  /**
-   * Lists a lease's keys in order, as `ReplicaPort.leasedKeys`.
-   * @param skips tells by their common prefix whether a host's keys may be left out
-   */
+  /** Lists a lease's keys in order, as `ReplicaPort.leasedKeys`. */
   async keys(
-    { id, skips }: { readonly id: bigint; readonly skips?: (prefix: Uint8Array) => boolean },
-    from: Uint8Array,
-    max: number,
+    { id, from, max, skips }: LeasedKeysRequest,
+    deadline: Deadline,
   ): Promise<readonly Uint8Array[]> {
     const topology = this.#topology;
-    const deadline = topology.deadline(BACKGROUND_MS);
     for (;;) {
       const { layout } = topology;
-      const [row] = await this.get([id]);
+      const [row] = await this.get([id], deadline);
       const hosts = (row?.hosts ?? []).filter(({ prefix }) => !skips?.(fromBound(prefix)));
       const reads = [topology.home, ...this.#shardsOf(hosts)].map(async (shard) => {
         // The caller has passed a read barrier on shard 0.
@@ -91,7 +86,10 @@ export class ShardedLeases {
     const { home } = this.#topology;
     if (shard.isDown) throw shard.unavailable();
     const wanted = Array.from(prefixesOf(keys), ([lease, prefix]) => ({ lease, prefix }));
-    const rows = await this.get(wanted.map(({ lease }) => lease));
+    const rows = await this.get(
+      wanted.map(({ lease }) => lease),
+      deadline,
+    );
     let revision = 0;
     const leases = wanted.filter(({ prefix }, at) => {
       const host = rows[at]?.hosts?.find((one) => one.shard === shard.number);
@@ -118,10 +116,10 @@ export class ShardedLeases {
   ): Promise<CommandResult> {
     const topology = this.#topology;
     for (;;) {
-      const [row] = await this.get([command.lease]);
+      const [row] = await this.get([command.lease], deadline);
       const result = await topology.home.call("propose", { command, writer: null }, deadline);
       if (result.type === "deleted") {
-        const patience = topology.deadline(Math.min(COUNT_MS, deadline.leftMs));
+        const patience = deadline.within(COUNT_MS);
         // If the lease was replaced since it was read, the revision may be another client's write.
         const deletion = { revision: result.revision, intervals: command.intervals ?? [ALL_KEYS] };
         const counts = this.#shardsOf(row?.hosts ?? []).map((shard) =>

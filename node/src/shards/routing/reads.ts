@@ -24,7 +24,6 @@ import type {
 } from "../../replica/index.ts";
 import { tolerate } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { BACKGROUND_MS, READ_MS } from "../tasks.ts";
 import { type Piece, shardsOf, type Topology } from "./topology.ts";
 
 type Failed = Extract<GetResult, { readonly type: "failed" }>;
@@ -93,7 +92,7 @@ export class Reads {
       const seen = topology.revision;
       const late = shards.filter((one) => one.position.revision < seen && !one.isDown);
       if (late.length > 0 && !topology.home.isDown) {
-        const patience = topology.deadline(Math.min(CATCH_UP_MS, deadline.leftMs / 2));
+        const patience = deadline.within(Math.min(CATCH_UP_MS, deadline.leftMs / 2));
         await Promise.all(late.map((shard) => shard.sync(patience).catch(tolerate)));
       }
       const ages = await Promise.all(shards.map((one) => one.call("boundAge", stale, deadline)));
@@ -118,30 +117,32 @@ export class Reads {
    * Whether the store has reached a revision that a client has named.
    * @throws ReplicaError SHARD_UNAVAILABLE if only shard 0 can tell, and it's down
    */
-  async exists(revision: number): Promise<boolean> {
+  async exists(revision: number, deadline: Deadline): Promise<boolean> {
     const topology = this.#topology;
-    if (revision > topology.revision)
-      await topology.home.readBarrier(topology.deadline(BACKGROUND_MS));
+    if (revision > topology.revision) await topology.home.readBarrier(deadline);
     return revision <= topology.revision;
   }
 
-  getAt(read: PastKey, window: HistoryWindow): Promise<GetResult> {
-    return this.#inPast(keyInterval(toBound(read.key)), read.revision, async (pieces, deadline) => {
+  getAt(read: PastKey, window: HistoryWindow, deadline: Deadline): Promise<GetResult> {
+    const at = { interval: keyInterval(toBound(read.key)), revision: read.revision };
+    return this.#inPast(at, deadline, async (pieces) => {
       const { shard } = first(pieces);
-      await shard.reach(read.revision);
+      await shard.reach(read.revision, deadline);
       return first(await shard.call("getAt", { reads: [read], window }, deadline));
     });
   }
 
   /** Reads those of the wanted keys and past revisions that one shard can return in one call. */
-  async getSome(wanted: readonly PastKey[]): Promise<ReadonlyMap<PastKey, GetResult>> {
+  async getSome(
+    wanted: readonly PastKey[],
+    deadline: Deadline,
+  ): Promise<ReadonlyMap<PastKey, GetResult>> {
     const shards = wanted.map(({ key, revision }) => {
       const pieces = this.#topology.route(keyInterval(toBound(key)), revision);
       const shard = typeof pieces === "string" ? undefined : first(pieces).shard;
       return shard !== undefined && shard.position.revision >= revision ? shard : undefined;
     });
     const reads = wanted.filter((_, at) => shards[at] === shards[0]);
-    const deadline = this.#topology.deadline(READ_MS);
     const results = await shards[0]?.call("getAt", { reads, window: "retained" }, deadline);
     return new Map(
       reads.flatMap((read, at) => {
@@ -151,14 +152,14 @@ export class Reads {
     );
   }
 
-  scanAt(request: ScanRequest, revision: Revision): Promise<ScanResult> {
-    return this.#inPast(toInterval(request), revision, async (pieces, deadline) => {
+  scanAt(request: ScanRequest, revision: Revision, deadline: Deadline): Promise<ScanResult> {
+    return this.#inPast({ interval: toInterval(request), revision }, deadline, async (pieces) => {
       let page: Page = { type: "page", rows: [], groups: [], revision, more: false, count: 0 };
       for (const { shard } of pieces) shard.hurry(revision);
       for (const piece of pieces) {
         const rest = continuation(request, page, piece);
         if (rest === null) continue;
-        await piece.shard.reach(revision);
+        await piece.shard.reach(revision, deadline);
         const part = await piece.shard.call("scan", rest, deadline);
         if (part.type === "failed") return part;
         page = {
@@ -176,18 +177,17 @@ export class Reads {
 
   /** Reads at a past revision. Retries the read if key ownership has changed meanwhile. */
   async #inPast<T extends GetResult | ScanResult>(
-    interval: Interval,
-    revision: number,
-    read: (pieces: readonly Piece[], deadline: Deadline) => Promise<T>,
+    { interval, revision }: { readonly interval: Interval; readonly revision: number },
+    deadline: Deadline,
+    read: (pieces: readonly Piece[]) => Promise<T>,
   ): Promise<T | Failed> {
     const topology = this.#topology;
-    if (!(await this.exists(revision))) return this.failure("REVISION_IN_FUTURE");
-    const deadline = topology.deadline(READ_MS);
+    if (!(await this.exists(revision, deadline))) return this.failure("REVISION_IN_FUTURE");
     for (;;) {
       const { layout } = topology;
       const pieces = topology.route(interval, revision);
       if (typeof pieces !== "string") {
-        const result = await read(pieces, deadline);
+        const result = await read(pieces);
         if (topology.layout === layout) return result;
         const isSame = isSameRoute(pieces, topology.route(interval, revision));
         if (isSame && result.type !== "failed") return result;

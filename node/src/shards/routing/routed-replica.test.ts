@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
 import { put } from "../../../testing/mvcc/state.ts";
 import { MemoryShards } from "../../../testing/shards/memory-shards.ts";
+import { deadlineIn } from "../../runtime/index.ts";
 import { Reads } from "./reads.ts";
 import { RoutedReplica } from "./routed-replica.ts";
 import type { Router } from "./spanning-write.ts";
@@ -27,7 +28,6 @@ function makeRequest() {
   const topology = {
     layout: 0,
     revision: 500,
-    deadline: () => null,
     routeAll: () => [{ shard: shards[topology.layout] }],
     holders: () => 1 << topology.layout,
     membersOf: () => [shards[topology.layout]],
@@ -43,18 +43,22 @@ function makeRequest() {
 
 test("if a key moves during a read barrier, the read waits for the new owner's revision", async () => {
   const { replica, move, readAt } = makeRequest();
-  const barrier = replica.readBarrier(1000);
+  const barrier = replica.readBarrier(deadlineIn(1000));
   move();
   await barrier;
-  assert.equal((await replica.getAt(KEY, null, "visible")).revision, 500);
+  assert.equal(
+    (await replica.getAt({ key: KEY, revision: null, window: "visible" }, deadlineIn(1000)))
+      .revision,
+    500,
+  );
   assert.deepEqual(readAt, [500]);
 });
 
 test("a request reports the store's revision, even if its keys move to a shard that is behind", async () => {
   const { replica, move } = makeRequest();
-  await replica.catchUp({ revision: 7, stale: null }, 1000);
+  await replica.catchUp({ revision: 7, stale: null }, deadlineIn(1000));
   move();
-  assert.equal((await replica.summary()).revision, 500);
+  assert.equal((await replica.summary(deadlineIn(1000))).revision, 500);
 });
 
 test("a compaction fails at a revision that is compacted, even if a shard has missed that", async () => {

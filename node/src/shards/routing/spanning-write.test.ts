@@ -98,7 +98,7 @@ test("a transaction whose only writes are in the branch that can't run reports a
   const port = store.at(1).shards.port({ ranges, access: "write", writer: null });
   const { revision } = await store.run(store.write(put("a", "v")));
   const command = { ...putIf([]), failure: [putOf("1/a"), putOf("2/a")] };
-  assert.equal((await store.run(port.propose(command, 100))).revision, revision);
+  assert.equal((await store.run(port.propose(command, store.deadline(100)))).revision, revision);
 });
 
 test("a write that finds a lock until its deadline succeeds when it's retried with its idempotency key", async () => {

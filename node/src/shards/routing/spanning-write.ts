@@ -23,12 +23,12 @@ import {
   type Vote,
   withDeletes,
 } from "../../kv/index.ts";
+import type { ScanRequest } from "../../replica/index.ts";
 import {
   type ClientIdentity,
   codeOf,
   type Deadline,
   ReplicaError,
-  sleep,
   tolerate,
 } from "../../replica/index.ts";
 import { freezeMsOf } from "../moves/mover.ts";
@@ -130,7 +130,8 @@ export class SpanningWrite {
     const revision = toRevision(await this.#snapshot());
     const compactRevision = Math.max(...topology.shards.map((one) => one.position.compactRevision));
     const route = (range: KeySpan) => this.#route(toInterval(range));
-    const snapshot = { revision, compactRevision, reads, route };
+    const scan = (request: ScanRequest) => reads.scanAt(request, revision, this.#request.deadline);
+    const snapshot = { revision, compactRevision, scan, route };
     return { branch: await chooseBranch(this.#request.command, snapshot), revision };
   }
 
@@ -293,7 +294,7 @@ export class SpanningWrite {
       throw new ReplicaError("DEADLINE_EXCEEDED", why);
     }
     const waitMs = runtime.random() * Math.min(BACKOFF_MS_MAX, 2 ** this.#conflicts);
-    await sleep(runtime, Math.max(1, waitMs));
+    await this.#request.deadline.sleep(Math.max(1, waitMs));
   }
 
   /**
@@ -313,7 +314,7 @@ export class SpanningWrite {
       const puts = leasedPutsOf(part.writes.map(({ write }) => write));
       // A part has no stamp, so the shard must apply the decision to host its leases first.
       if (puts.length > 0)
-        await shard.reach(await this.#router.leases.attach(shard, puts, deadline));
+        await shard.reach(await this.#router.leases.attach(shard, puts, deadline), deadline);
       const step = { type: "prepare", id, snapshot, holdMs: this.#holdMs, part } as const;
       const command = { type: "shard", step } as const;
       const waits = shard.number >= waitsFrom;

@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { MemoryShards } from "../../../testing/shards/memory-shards.ts";
 import { type CommandResult, toRevision } from "../../kv/index.ts";
-import { unknownOutcome } from "../../replica/index.ts";
+import { Deadline, unknownOutcome } from "../../replica/index.ts";
+import { realRuntime } from "../../runtime/index.ts";
 import type { ChannelAcceptor, ChannelHandlers, ShardsOptions } from "../ports.ts";
 import { TICK_MS } from "../tasks.ts";
 import type { Handlers } from "./calls.ts";
@@ -87,7 +88,10 @@ test("a node that sent a proposal to another shard still learns its outcome afte
   const request = { command: { type: "compact", revision: toRevision(1) }, writer: null } as const;
   for (const expected of [result, null, result]) {
     const error = await link
-      .call("propose", request, { deadlineMs: 10, minIndex: 0 })
+      .call("propose", request, {
+        deadline: new Deadline({ ...realRuntime, monotonicMs: () => clock.nowMs }, 10),
+        minIndex: 0,
+      })
       .catch((e) => e);
     assert.ok(error instanceof CallError && error.late !== null);
     assert.deepEqual(await error.late, expected);

@@ -1,8 +1,14 @@
 /** A router's connection to one member of a shard. It reconnects, but never repeats a call. */
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
-import { type LateOutcome, LateOutcomes, type ShardPosition } from "../../replica/index.ts";
+import {
+  Deadline,
+  type LateOutcome,
+  LateOutcomes,
+  type ShardPosition,
+  tolerate,
+} from "../../replica/index.ts";
 import type { Channel, ChannelHandlers, ShardAddress, ShardsOptions } from "../ports.ts";
-import { TICK_MS } from "../tasks.ts";
+import { BACKGROUND_MS, TICK_MS } from "../tasks.ts";
 import {
   type Failure,
   FORMATS,
@@ -28,7 +34,10 @@ const RECONNECT_MS = 250;
 const BACKOFF_FACTOR = 4;
 const BACKOFF_MS_MAX = 5000;
 /** Extra wait after a deadline, so that the remote node can send its more precise error. */
-const DEADLINE_GRACE_MS = 250;
+const DEADLINE_GRACE_MS = 2 * TICK_MS;
+/** The feature version from which all members understand the call `cancel`. */
+const CANCEL_VERSION = 2;
+const UNSENT = { code: "DEADLINE_EXCEEDED", message: "the deadline passed before it was asked" };
 /** Maximum proposals that ended with OUTCOME_UNKNOWN and can still get a late response. */
 const LATE_OUTCOMES_MAX = 16_384;
 /** After these errors, a proposal will never be applied. */
@@ -55,7 +64,9 @@ export class CallError extends Error {
 
 interface Pending {
   readonly method: Method;
-  readonly endsAtMs: number;
+  readonly deadline: Deadline;
+  /** Whether the call's cancellation has been handled. */
+  isCanceled: boolean;
   resolve(response: ResponseOf<Method>): void;
   reject(error: CallError): void;
 }
@@ -109,36 +120,37 @@ export class Link {
   call<M extends Method>(
     method: M,
     request: RequestOf<M>,
-    { deadlineMs, minIndex }: { readonly deadlineMs: number; readonly minIndex: number },
+    { deadline, minIndex }: { readonly deadline: Deadline; readonly minIndex: number },
   ): Promise<ResponseOf<M>> {
     const { runtime } = this.#options;
+    const { leftMs } = deadline;
+    if (leftMs === 0) return Promise.reject(new CallError(UNSENT));
     if (this.#frame === null) runtime.defer(this.#flush);
     this.#frame ??= new ByteWriter(method === "propose" ? 4096 : 1024, "pooled");
     const frame = this.#frame;
     const start = frame.length;
-    const dueMs = runtime.monotonicMs() + deadlineMs;
-    const expiresAtMs = Math.max(0, Math.floor(dueMs + this.#aheadMs));
+    const expiresAtMs = Math.max(0, Math.floor(deadline.endsAtMs + this.#aheadMs));
     this.#lastId += 1;
     try {
       methodFormat.write(frame.u64(this.#lastId), method);
-      FORMATS[method][0].write(frame.u64(deadlineMs).u64(expiresAtMs).u64(minIndex), request);
+      FORMATS[method][0].write(frame.u64(leftMs).u64(expiresAtMs).u64(minIndex), request);
     } catch (error) {
       // Remove the partly written call, so that the frame's other calls stay intact.
       this.#frame = new ByteWriter().raw(frame.finish().subarray(0, start));
       throw error;
     }
     if (frame.length >= FRAME_BYTES) this.#flush();
-    const endsAtMs = dueMs + DEADLINE_GRACE_MS;
     return new Promise((resolve, reject) =>
-      this.#pending.set(this.#lastId, { method, endsAtMs, resolve, reject }),
+      this.#pending.set(this.#lastId, { method, deadline, isCanceled: false, resolve, reject }),
     );
   }
 
   tick(): void {
     this.#silentMs += TICK_MS;
     if (this.#pending.size > 0) {
-      const nowMs = this.#options.runtime.monotonicMs();
-      this.#abandon("it didn't respond in time", ({ endsAtMs }) => endsAtMs <= nowMs);
+      const overdueMs = this.#options.runtime.monotonicMs() - DEADLINE_GRACE_MS;
+      this.#abandon("it didn't respond in time", ({ deadline }) => deadline.endsAtMs <= overdueMs);
+      this.#passOnCancellations();
     }
     if (this.#channel === null) {
       if (!this.#isDialing && this.#silentMs >= this.#reconnectMs) void this.#connect();
@@ -156,6 +168,22 @@ export class Link {
   close(): void {
     this.#isClosed = true;
     this.#channel?.close("the connection is no longer needed");
+  }
+
+  /** Tells the member which calls have lost their client. A change still waits for its outcome. */
+  #passOnCancellations(): void {
+    const ids: number[] = [];
+    for (const [id, pending] of this.#pending) {
+      if (pending.isCanceled || !pending.deadline.isCanceled) continue;
+      pending.isCanceled = true;
+      ids.push(id);
+    }
+    if (ids.length === 0) return;
+    const { runtime, driver } = this.#options;
+    if (driver().position().state.settings.featureVersion < CANCEL_VERSION) return;
+    this.#abandon("the client has left", (one) => one.isCanceled && !isChange(one.method));
+    const deadline = new Deadline(runtime, BACKGROUND_MS);
+    this.call("cancel", ids, { deadline, minIndex: 0 }).catch(tolerate);
   }
 
   async #connect(): Promise<void> {

@@ -54,23 +54,29 @@ function makeStore() {
   const deadline = (ms: number) => new Deadline(setup.runtime, ms);
   const changed = new Signal();
   const topology = { home, own: home, shards: [home, makeShard(1)], deadline, changed };
-  return { world, home, changed, backups: new Backups(setup, topology as unknown as Topology) };
+  return {
+    world,
+    home,
+    changed,
+    deadline,
+    backups: new Backups(setup, topology as unknown as Topology),
+  };
 }
 
 test("if pausing writes for a backup takes too long, the backup discards its snapshots and starts over", async () => {
-  const { world, home, backups } = makeStore();
+  const { world, home, backups, deadline } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened > 1) return;
     assert.equal(await backups.endOverduePause(), false);
     world.nowMs += 501;
     assert.equal(await backups.endOverduePause(), true);
   };
-  assert.equal((await backups.open(5000))?.parts.length, 2);
+  assert.equal((await backups.open(deadline(5000)))?.parts.length, 2);
   assert.deepEqual([world.opened, world.closed, home.position.state.pausedAt], [4, 2, 0]);
 });
 
 test("a backup starts over as soon as its pause has ended, without waiting for a stalled shard", async () => {
-  const { world, changed, backups } = makeStore();
+  const { world, changed, backups, deadline } = makeStore();
   const stall = Promise.withResolvers<void>();
   world.beforeOpen = async () => {
     if (world.opened > 1) return;
@@ -80,7 +86,7 @@ test("a backup starts over as soon as its pause has ended, without waiting for a
     changed.notify();
     await stall.promise;
   };
-  assert.equal((await backups.open(2000))?.parts.length, 2);
+  assert.equal((await backups.open(deadline(2000)))?.parts.length, 2);
   stall.resolve();
   await nextTurn();
   assert.deepEqual([world.opened, world.closed], [4, 2]);
@@ -101,7 +107,7 @@ test("during a backup, a member can resend a snapshot chunk, limits its open sna
 });
 
 test("a sharded backup that times out is retried with a longer write pause, and later backups start short again", async () => {
-  const { world, backups } = makeStore();
+  const { world, backups, deadline } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened % 2 === 0) return;
     await backups.endOverduePause();
@@ -109,7 +115,7 @@ test("a sharded backup that times out is retried with a longer write pause, and 
     await backups.endOverduePause();
   };
   for (const opened of [6, 12]) {
-    await backups.open(30_000);
+    await backups.open(deadline(30_000));
     assert.equal(world.opened, opened);
     world.nowMs += 3_600_000;
   }

@@ -54,10 +54,9 @@ export class Backups {
    * Opens a snapshot of all shards. Returns null if the local replica has the whole store.
    * @throws ReplicaError SHARD_UNAVAILABLE, NOT_BOOTSTRAPPED, OVERLOADED
    */
-  async open(deadlineMs: number): Promise<StoreSnapshot | null> {
+  async open(deadline: Deadline): Promise<StoreSnapshot | null> {
     const { runtime } = this.#options;
     const topology = this.#topology;
-    const deadline = topology.deadline(deadlineMs);
     while (!this.hasWholeStore()) {
       const { own, shards } = topology;
       if (!shards.includes(own))

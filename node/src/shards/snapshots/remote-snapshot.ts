@@ -50,7 +50,7 @@ export class RemoteSnapshot {
     const link = this.#link;
     while (link?.problem === null && shard.links.includes(link) && !deadline.hasPassed) {
       try {
-        const limits = { deadlineMs: deadline.leftMs, minIndex: this.#minIndex };
+        const limits = { deadline, minIndex: this.#minIndex };
         if (link.report !== null) return await link.call(method, request, limits);
       } catch (error) {
         if (!(error instanceof CallError)) throw error;

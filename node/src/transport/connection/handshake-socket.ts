@@ -43,7 +43,7 @@ interface Run {
   readonly socket: TLSSocket;
   readonly handshake: Handshake;
   readonly runtime: Pick<TransportRuntime, "after">;
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
   /** Called once, later. It must add a data listener to an authenticated socket at once. */
   readonly done: (outcome: HandshakeOutcome) => void;
 }
@@ -79,11 +79,11 @@ function runHandshake(run: Run): (reason: RejectionReason) => void {
     socket.destroy();
   });
   socket.on("data", onData).on("close", onClose);
-  const cancelDeadline = run.runtime.after(run.deadlineMs, () => reject("deadline"));
+  const cancelDeadline = run.runtime.after(run.timeoutMs, () => reject("deadline"));
   return reject;
 }
 
-interface AcceptOptions extends Pick<Run, "runtime" | "deadlineMs" | "done"> {
+interface AcceptOptions extends Pick<Run, "runtime" | "timeoutMs" | "done"> {
   readonly handshake: Credentials;
   readonly secure: SecureSockets;
 }
@@ -106,7 +106,7 @@ export function accept(raw: Socket, { secure, handshake, ...run }: AcceptOptions
     raw.destroy();
     run.done({ type: "rejected", reason, detail });
   };
-  const cancelDeadline = run.runtime.after(run.deadlineMs, () => reject("deadline"));
+  const cancelDeadline = run.runtime.after(run.timeoutMs, () => reject("deadline"));
   raw.on("error", () => undefined).once("close", () => reject("closed"));
   secure.accept(raw, (outcome) => {
     if ("reason" in outcome) {
@@ -161,7 +161,7 @@ export function dial(
     socket,
     handshake,
     runtime: options.runtime,
-    deadlineMs: options.connectMsMax,
+    timeoutMs: options.connectMsMax,
     done: (outcome) => {
       const isTls = isShakingHands && outcome.type === "rejected" && outcome.reason === "closed";
       done(isTls ? { type: "rejected", ...tlsRejection(socketError) } : outcome);

@@ -89,7 +89,7 @@ export class PeerListener {
       secure,
       handshake: handshake(),
       runtime,
-      deadlineMs: limits.handshakeMsMax,
+      timeoutMs: limits.handshakeMsMax,
       done: (outcome) => {
         this.#pending.delete(socket);
         if (outcome.type === "rejected") this.#options.rejected(outcome, remoteAddress);

@@ -9,6 +9,7 @@ import type { ApiServer, ServerOptions } from "../../../src/api/http/http-server
 import { openAuditLog } from "../../../src/auth/audit/open-audit.ts";
 import { type Auth, openAuth } from "../../../src/auth/index.ts";
 import { type Config, loadConfig, tuningRules } from "../../../src/config/index.ts";
+import { realRuntime } from "../../../src/runtime/index.ts";
 import { Service } from "../../../src/service/index.ts";
 import type { CertificateSource } from "../../../src/tls/index.ts";
 import { AUDIENCE, ISSUER, makeDirectory, signToken } from "../../auth/auth.ts";
@@ -98,6 +99,7 @@ export async function makeApiWith(
   const finished: string[] = [];
   const peers = new ScriptedPeers();
   const serviceOptions = {
+    runtime: realRuntime,
     peers,
     history: noHistory,
     usage: node.memory,

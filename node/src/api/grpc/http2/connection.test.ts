@@ -8,6 +8,7 @@ import {
   RawClient,
   requestBlock,
 } from "../../../../testing/api/grpc/http2/client.ts";
+import { realRuntime } from "../../../runtime/index.ts";
 import { QUEUE_MS_MAX, Scheduler } from "../../../service/limits/scheduler.ts";
 import {
   EXTRA_STREAMS_MAX,
@@ -92,11 +93,11 @@ for (const [name, make] of Object.entries({
 }
 
 test("a client that resets many streams whose handlers still run gets REFUSED_STREAM, while other clients are served", async () => {
-  let caller: typeof shop | null = null;
+  let context: typeof shop | null = null;
   const started: ServerStream[] = [];
   const client = await RawClient.connect({
     handle: (stream) => {
-      if (!stream.claim(caller)) return null;
+      if (!stream.claim(context)) return null;
       started.push(stream);
       return listener;
     },
@@ -105,10 +106,10 @@ test("a client that resets many streams whose handlers still run gets REFUSED_ST
   await client.send(onStreams(count, (id) => [frames.request(id), frames.reset(id)]));
   assert.equal(started.length, HANDLERS_MAX);
   assert.deepEqual([...new Set(client.resetCodes)], [errorCodes.refusedStream]);
-  caller = shop;
+  context = shop;
   await client.send(onStreams(100, (id) => [frames.request(id)], count));
   assert.equal(started.length, HANDLERS_MAX + 100);
-  caller = null;
+  context = null;
   for (const stream of started.splice(0)) stream.end(trailers);
   await client.send(onStreams(1, (id) => [frames.request(id)], count + 100));
   assert.equal(started.length, 1);
@@ -257,7 +258,7 @@ test("a connection whose flow control window stays exhausted gets a GOAWAY, so t
 });
 
 test("floods on many connections don't starve heartbeats or quiet clients", async () => {
-  const frameQueue = new FrameQueue(new Scheduler().frames);
+  const frameQueue = new FrameQueue(new Scheduler(realRuntime).frames);
   const clients: RawClient[] = [];
   for (let i = 0; i < WAITING_ANONYMOUS_MAX + 4; i += 1) {
     clients.push(await RawClient.connect({ frameQueue }));

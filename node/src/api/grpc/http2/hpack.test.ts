@@ -4,6 +4,7 @@ import { connect } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
+import { realRuntime } from "../../../runtime/index.ts";
 import { Scheduler } from "../../../service/index.ts";
 import { UnfinishedHeaders } from "../../../tls/index.ts";
 import { Connection } from "./connection.ts";
@@ -82,7 +83,7 @@ test("node:http2 and this server understand each other's headers", async (t) => 
       ...{ onRejected: () => undefined, holdTooLarge: () => null },
       unfinished: new UnfinishedHeaders(),
       headerNames: new Set(names),
-      frameQueue: new FrameQueue(new Scheduler().frames),
+      frameQueue: new FrameQueue(new Scheduler(realRuntime).frames),
       handle: (stream) => {
         const echoed = [...stream.headers].filter(([name]) => name[0] !== ":");
         stream.end(encodeHeaders({ ":status": "200", ...Object.fromEntries(echoed) }));

@@ -28,11 +28,11 @@ export const elapsedHeaders: TProperties = {
 };
 
 /**
- * The deadline of a validated request, in milliseconds from now. One above the node's maximum is
+ * The timeout of a validated request, in milliseconds. One above the node's maximum is
  * shortened, since clients can't know each node's limits.
  * @throws ApiError INVALID_PARAMETER
  */
-export function readDeadline(
+export function readTimeout(
   query: Fields,
   requestHeaders: IncomingHttpHeaders,
   { requestDefaultMs, requestMaxMs }: TimeoutsConfig,
@@ -46,17 +46,18 @@ export function readDeadline(
 }
 
 /**
- * What is left of a write's deadline, in milliseconds.
- * @param sinceArrivalMs time since its first bytes may have reached this machine
- * @throws ApiError DEADLINE_EXCEEDED
+ * Returns when a write's timeout began, on the monotonic clock.
+ * @param arrivedAtMs the earliest time at which its first bytes may have reached this machine
+ * @throws ApiError DEADLINE_EXCEEDED if the timeout is over
  */
-export function remainingDeadline(
-  deadlineMs: number,
-  sinceArrivalMs: number,
+export function startOfWrite(
+  timeoutMs: number,
+  arrivedAtMs: number,
   requestHeaders: IncomingHttpHeaders,
 ): number {
-  const spentMs = sinceArrivalMs + Number(requestHeaders[headers.elapsedMs] ?? 0);
-  if (spentMs < deadlineMs) return deadlineMs - spentMs;
+  const startedAtMs = arrivedAtMs - Number(requestHeaders[headers.elapsedMs] ?? 0);
+  const spentMs = performance.now() - startedAtMs;
+  if (spentMs < timeoutMs) return startedAtMs;
   const spent = `${Math.round(spentMs)} ms`;
   throw new ApiError("DEADLINE_EXCEEDED", `the write took ${spent} to arrive and was not executed`);
 }

@@ -1,7 +1,7 @@
 /** `Idempotency-Key`: a request takes effect once, however often it is retried. */
 import type { IncomingHttpHeaders } from "node:http";
 import Type, { type TProperties } from "typebox";
-import type { Caller } from "../../../service/index.ts";
+import type { Context } from "../../../service/index.ts";
 import type { Target } from "./target.ts";
 
 /** The schema of the Idempotency-Key header, for routes that can be retried safely. */
@@ -15,7 +15,7 @@ export const idempotencyHeaders: TProperties = {
   }),
 };
 
-const noKey: Pick<Caller, "idempotency"> = {};
+const noKey: Pick<Context, "idempotency"> = {};
 
 /** Reports whether a parameter identifies the request. A retry may have another timeout. */
 function isPartOfRequest(parameter: string): boolean {
@@ -27,7 +27,7 @@ export function readIdempotency(
   method: string,
   target: Target,
   { headers, body }: { readonly headers: IncomingHttpHeaders; readonly body: Uint8Array },
-): Pick<Caller, "idempotency"> {
+): Pick<Context, "idempotency"> {
   const header = headers["idempotency-key"];
   if (header === undefined) return noKey;
   const text = String(header);

@@ -13,6 +13,7 @@ import type { InjectOptions } from "fastify";
 import Value from "typebox/value";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
 import { CryptoError } from "../../../crypto/index.ts";
+import { deadlineIn } from "../../../runtime/index.ts";
 
 const codes = Object.keys(errorTable) as ErrorCode[];
 
@@ -158,7 +159,7 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
   },
   DEMOTED: {
     prepare: async ({ node }) => {
-      await node.memory.propose({ type: "archive", step: { type: "demote" } }, 1000);
+      await node.memory.propose({ type: "archive", step: { type: "demote" } }, deadlineIn(1000));
     },
     request: put,
   },
@@ -223,7 +224,10 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
     prepare: async ({ node }) => {
       const condition = { type: "none" } as const;
       const command = { type: "put", key: Buffer.from("a"), value: Buffer.alloc(40), condition };
-      await node.memory.propose(command as Parameters<typeof node.memory.propose>[0], 1);
+      await node.memory.propose(
+        command as Parameters<typeof node.memory.propose>[0],
+        deadlineIn(1),
+      );
     },
     request: get,
   },
@@ -369,9 +373,9 @@ test("a deadline is taken from query or header, within the maximum", async () =>
   const seen: number[] = [];
   const { memory } = api.node;
   const barrier = memory.readBarrier.bind(memory);
-  memory.readBarrier = (deadlineMs) => {
-    seen.push(deadlineMs);
-    return barrier(deadlineMs);
+  memory.readBarrier = (deadline) => {
+    seen.push(deadline?.timeoutMs ?? 0);
+    return barrier(deadline);
   };
   await api.send(get);
   await api.send({ url: "/v1/kv/a?timeout=70" });

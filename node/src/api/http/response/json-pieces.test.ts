@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ListPage } from "@kvcluster/protocol";
 import { makeApi } from "../../../../testing/api/http/api.ts";
+import { realRuntime } from "../../../runtime/index.ts";
 import { Scheduler } from "../../../service/limits/scheduler.ts";
 import { jsonPieces } from "./json-pieces.ts";
 
@@ -17,7 +18,7 @@ test("a JSON document that is serialized in pieces has the same text as one seri
     const page: ListPage = { revision: 7, items, prefixes, ...rest };
     const later = <T>(values: readonly T[]) => values.map((one) => () => one);
     const lazy = { revision: 7, items: later(items), prefixes: later(prefixes), ...rest };
-    const pieces = await jsonPieces<ListPage>(lazy, new Scheduler().reads);
+    const pieces = await jsonPieces<ListPage>(lazy, new Scheduler(realRuntime).reads);
     assert.equal(Buffer.concat(pieces).toString(), JSON.stringify(page));
   }
 });
@@ -30,7 +31,7 @@ test("other work can run while a large JSON document is being serialized", async
   };
   // Each reading of the fake clock advances it by 10 ms, which is a whole time slice.
   let nowMs = 0;
-  const turns = new Scheduler(() => (nowMs += 10)).reads;
+  const turns = new Scheduler({ ...realRuntime, monotonicMs: () => (nowMs += 10) }).reads;
   const document = { revision: 1, items: Array.from({ length: 4 }, () => makeItem) };
   const making = jsonPieces<ListPage>(document, turns);
   const seen: number[] = [];

@@ -88,7 +88,7 @@ export const accessRoutes: readonly Route[] = [
       summary: "Get the permissions of this request's token",
       response: { 200: accessResponseSchema },
     },
-    handler: async ({ caller, service }) => jsonResponse(service.gate.accessOf(caller)),
+    handler: async ({ context, service }) => jsonResponse(service.gate.accessOf(context)),
   }),
   route({
     method: "GET",
@@ -100,8 +100,8 @@ export const accessRoutes: readonly Route[] = [
       querystring: rulesParameters,
       response: { 200: accessRulesSchema },
     },
-    handler: async ({ caller, service, query }) => {
-      const rules = service.gate.accessRules(caller, readFilter(query));
+    handler: async ({ context, service, query }) => {
+      const rules = service.gate.accessRules(context, readFilter(query));
       return jsonResponse({ ...rules, quotas: service.quotas.inForce });
     },
   }),

@@ -17,8 +17,8 @@ const simpleRoutes = actions.map(([action, summary]) =>
     access: "admin",
     mutates: action !== "status",
     schema: { summary, response: { 200: backupStatusSchema } },
-    handler: async ({ caller, service }) =>
-      jsonResponse(await service.backup.execute(caller, action)),
+    handler: async ({ context, service }) =>
+      jsonResponse(await service.backup.execute(context, action)),
   }),
 );
 
@@ -40,7 +40,7 @@ export const backupRoutes: readonly Route[] = [
       querystring: { force },
       response: { 200: backupStatusSchema },
     },
-    handler: async ({ caller, service, query }) =>
-      jsonResponse(await service.backup.execute(caller, query.force ? "forcePromote" : "promote")),
+    handler: async ({ context, service, query }) =>
+      jsonResponse(await service.backup.execute(context, query.force ? "forcePromote" : "promote")),
   }),
 ];

@@ -50,17 +50,17 @@ function scopeOf({ own }: OwnCall["query"]): Scope {
   return own === true ? "node" : "cluster";
 }
 
-async function respondToHistory({ caller, service, query }: HistoryCall): Promise<Response> {
+async function respondToHistory({ context, service, query }: HistoryCall): Promise<Response> {
   const { every: everyMs = 0, since: sinceMs = 0 } = query;
-  return jsonResponse(await service.cluster.history(caller, scopeOf(query), { everyMs, sinceMs }));
+  return jsonResponse(await service.cluster.history(context, scopeOf(query), { everyMs, sinceMs }));
 }
 
-async function respondToWatches({ caller, service, query }: OwnCall): Promise<Response> {
-  return jsonResponse(await service.cluster.watches(caller, scopeOf(query)));
+async function respondToWatches({ context, service, query }: OwnCall): Promise<Response> {
+  return jsonResponse(await service.cluster.watches(context, scopeOf(query)));
 }
 
-async function respondToSecurity({ caller, service, query }: OwnCall): Promise<Response> {
-  return jsonResponse(await service.security.members(caller, scopeOf(query)));
+async function respondToSecurity({ context, service, query }: OwnCall): Promise<Response> {
+  return jsonResponse(await service.security.members(context, scopeOf(query)));
 }
 
 /** Maximum duration of a drain that ends automatically. */
@@ -87,23 +87,23 @@ function memberOf(call: Call): string {
 
 function respondToChange(type: "promote" | "demote" | "remove") {
   return async (call: Call): Promise<Response> =>
-    jsonResponse({ index: await call.service.cluster.change(call.caller, memberOf(call), type) });
+    jsonResponse({ index: await call.service.cluster.change(call.context, memberOf(call), type) });
 }
 
 async function respondToTransfer(call: Call<object, TransferBody>): Promise<Response> {
   const { target } = call.body;
   const wanted = target === undefined ? null : String(target);
-  return jsonResponse({ leader: await call.service.cluster.transfer(call.caller, wanted) });
+  return jsonResponse({ leader: await call.service.cluster.transfer(call.context, wanted) });
 }
 
-async function respondToDrain({ caller, service, query }: DrainCall): Promise<Response> {
+async function respondToDrain({ context, service, query }: DrainCall): Promise<Response> {
   const durationMs = query.duration ?? null;
-  return jsonResponse({ leader: await service.cluster.drain(caller, durationMs) });
+  return jsonResponse({ leader: await service.cluster.drain(context, durationMs) });
 }
 
 async function respondToDrainMember(call: DrainCall): Promise<Response> {
-  const { caller, service, query } = call;
-  const leader = await service.cluster.drainMember(caller, memberOf(call), query.duration ?? null);
+  const { context, service, query } = call;
+  const leader = await service.cluster.drainMember(context, memberOf(call), query.duration ?? null);
   return jsonResponse({ leader });
 }
 
@@ -119,9 +119,9 @@ export const clusterRoutes: readonly Route[] = [
       querystring: { linearizable: Type.Boolean({ description: "First pass a read barrier" }) },
       response: { 200: clusterStatusSchema },
     },
-    handler: async ({ caller, service, query }) => {
-      if (query.linearizable === true) await service.gate.confirmMembers(caller);
-      return jsonResponse(service.cluster.status(caller));
+    handler: async ({ context, service, query }) => {
+      if (query.linearizable === true) await service.gate.confirmMembers(context);
+      return jsonResponse(service.cluster.status(context));
     },
   }),
   route({
@@ -133,8 +133,8 @@ export const clusterRoutes: readonly Route[] = [
       summary: "Bootstrap a one-member cluster on this blank node",
       response: { 200: nodeIdentitySchema },
     },
-    handler: async ({ caller, service }) =>
-      identityResponse(await service.cluster.bootstrap(caller)),
+    handler: async ({ context, service }) =>
+      identityResponse(await service.cluster.bootstrap(context)),
   }),
   route({
     method: "POST",
@@ -146,8 +146,8 @@ export const clusterRoutes: readonly Route[] = [
       body: joinBodySchema,
       response: { 200: nodeIdentitySchema },
     },
-    handler: async ({ caller, service, body }) =>
-      identityResponse(await service.cluster.join(caller, body)),
+    handler: async ({ context, service, body }) =>
+      identityResponse(await service.cluster.join(context, body)),
   }),
   shardRoute({
     method: "GET",
@@ -158,8 +158,8 @@ export const clusterRoutes: readonly Route[] = [
       summary: "List the members",
       response: { 200: memberListSchema },
     },
-    handler: async ({ caller, service }) => {
-      const { members } = service.cluster.status(caller);
+    handler: async ({ context, service }) => {
+      const { members } = service.cluster.status(context);
       return jsonResponse({ members });
     },
   }),
@@ -173,8 +173,8 @@ export const clusterRoutes: readonly Route[] = [
       body: addMemberBodySchema,
       response: { 201: addMemberResponseSchema },
     },
-    handler: async ({ caller, service, body }) =>
-      jsonResponse(await service.cluster.add(caller, body), 201),
+    handler: async ({ context, service, body }) =>
+      jsonResponse(await service.cluster.add(context, body), 201),
   }),
   shardRoute({
     method: "POST",
@@ -225,7 +225,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: async (call) =>
       jsonResponse({
-        index: await call.service.cluster.move(call.caller, memberOf(call), call.body),
+        index: await call.service.cluster.move(call.context, memberOf(call), call.body),
       }),
   }),
   shardRoute({
@@ -300,8 +300,8 @@ export const clusterRoutes: readonly Route[] = [
       querystring: ownParameters,
       response: { 200: clusterTenantsSchema },
     },
-    handler: async ({ caller, service, query }) =>
-      jsonResponse(await service.tenants.report(caller, scopeOf(query))),
+    handler: async ({ context, service, query }) =>
+      jsonResponse(await service.tenants.report(context, scopeOf(query))),
   }),
   shardRoute({
     method: "GET",

@@ -98,11 +98,11 @@ function notFound(
 }
 
 async function respondToGet(call: Call<QueryOf<typeof getParameters>>): Promise<PlainResponse> {
-  const { caller, service, query } = call;
+  const { context, service, query } = call;
   const conditions = readConditions(call.headers);
   const stale = readStaleLimit(query);
   const revision = query.revision ?? null;
-  const result = await service.keys.get(caller, { key: keyFromPath(call.key), revision, stale });
+  const result = await service.keys.get(context, { key: keyFromPath(call.key), revision, stale });
   const { found } = result;
   if (found === null) throw notFound(revision, conditions, result);
   const clusterId = service.facts.clusterId();
@@ -133,7 +133,7 @@ function readLease({ lease, ttl }: PutQuery): Pick<PutOperation, "lease"> {
 }
 
 async function respondToPut(call: Call<PutQuery, Uint8Array>): Promise<Response> {
-  const { caller, service } = call;
+  const { context, service } = call;
   const put = {
     type: "put",
     key: keyFromPath(call.key),
@@ -144,8 +144,8 @@ async function respondToPut(call: Call<PutQuery, Uint8Array>): Promise<Response>
   const ttlMs = call.query.ttl ?? null;
   const result =
     ttlMs === null
-      ? await service.keys.write(caller, put)
-      : await service.keys.putWithTtl(caller, put, ttlMs);
+      ? await service.keys.write(context, put)
+      : await service.keys.putWithTtl(context, put, ttlMs);
   const { revision, created } = result;
   return {
     type: "plain",
@@ -166,8 +166,8 @@ async function respondToPut(call: Call<PutQuery, Uint8Array>): Promise<Response>
 }
 
 async function respondToDelete(call: Call): Promise<Response> {
-  const { caller, service } = call;
-  const { revision, count } = await service.keys.write(caller, {
+  const { context, service } = call;
+  const { revision, count } = await service.keys.write(context, {
     type: "delete",
     key: keyFromPath(call.key),
     condition: writeCondition(call.headers, service.facts.clusterId()),

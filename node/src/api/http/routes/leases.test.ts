@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { headers } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
 import { makeApi, problemOf } from "../../../../testing/api/http/api.ts";
+import { deadlineIn } from "../../../runtime/index.ts";
 
 function grant(body: object): InjectOptions {
   return {
@@ -123,7 +124,7 @@ test("a client can't renew, revoke or attach keys to an empty lease of a client 
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);
   await api.node.memory.propose(
     { type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 },
-    1,
+    deadlineIn(1),
   );
   assert.equal((await api.send({ url, headers: { authorization } })).statusCode, 200);
   const leased = { type: "put", key: "app/a", value: "", lease: "7" };
@@ -154,14 +155,14 @@ test("a lagging node doesn't mistake a lease ID's former owner for its current o
   await api.send(grant({ id: "7", ttlMs: 5000 }));
   const { memory } = api.node;
   const catchUp = memory.readBarrier.bind(memory);
-  memory.readBarrier = async (deadlineMs) => {
+  memory.readBarrier = async (deadline) => {
     memory.readBarrier = catchUp;
-    await memory.propose({ type: "revokeLease", lease: 7n }, 1);
+    await memory.propose({ type: "revokeLease", lease: 7n }, deadlineIn(1));
     await memory.propose(
       { type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 },
-      1,
+      deadlineIn(1),
     );
-    return await catchUp(deadlineMs);
+    return await catchUp(deadline);
   };
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);
   const rejected = await api.send({ ...put("app/a?lease=7"), headers: { authorization } });

@@ -40,19 +40,19 @@ function leaseOf({ params }: Call): bigint {
 async function respondToGrant(call: Call<object, LeaseRequest>): Promise<Response> {
   const { id, ttlMs } = call.body;
   const wanted = id === undefined ? null : leaseFromText(id, "id");
-  const lease = await call.service.leases.grant(call.caller, wanted, ttlMs);
+  const lease = await call.service.leases.grant(call.context, wanted, ttlMs);
   return jsonResponse({ id: String(lease), ttlMs }, 201);
 }
 
 async function respondToList({
-  caller,
+  context,
   service,
   query,
 }: Call<{ from?: string }>): Promise<Response> {
   const { from } = query;
   const first = from === undefined ? 1n : leaseFromText(from, "parameter from");
-  const found = await service.leases.list(caller, first, PAGE_MAX + 1);
-  const prefixOf = service.leases.creatorPrefixes(caller);
+  const found = await service.leases.list(context, first, PAGE_MAX + 1);
+  const prefixOf = service.leases.creatorPrefixes(context);
   const leases = found.slice(0, PAGE_MAX).map((lease) => {
     const creatorPrefix = prefixOf(lease);
     return { id: String(lease.id), ttlMs: lease.ttlMs, ...(creatorPrefix && { creatorPrefix }) };
@@ -63,7 +63,7 @@ async function respondToList({
 
 async function respondToGet(call: Call): Promise<Response> {
   const id = leaseOf(call);
-  const { keys, ...lease } = await call.service.leases.get(call.caller, id, {
+  const { keys, ...lease } = await call.service.leases.get(call.context, id, {
     withKeys: true,
   });
   return jsonResponse({ id: String(id), ...lease, keys: keys.map(keyToJson) });
@@ -126,7 +126,7 @@ export const leaseRoutes: readonly Route[] = [
       response: { 200: leaseRenewalSchema },
     },
     handler: async (call) =>
-      jsonResponse({ remainingMs: await call.service.leases.renew(call.caller, leaseOf(call)) }),
+      jsonResponse({ remainingMs: await call.service.leases.renew(call.context, leaseOf(call)) }),
   }),
   route({
     method: "DELETE",
@@ -140,6 +140,6 @@ export const leaseRoutes: readonly Route[] = [
       response: { 200: deleteResponseSchema },
     },
     handler: async (call) =>
-      jsonResponse(await call.service.leases.revoke(call.caller, leaseOf(call))),
+      jsonResponse(await call.service.leases.revoke(call.context, leaseOf(call))),
   }),
 ];

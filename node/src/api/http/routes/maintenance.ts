@@ -51,11 +51,11 @@ async function writeBackup(
 }
 
 async function respondToSnapshot({
-  caller,
+  context,
   service,
   query,
 }: Call<QueryOf<typeof stalenessParameters>>): Promise<Response> {
-  const backup = await service.maintenance.backup(caller, readStaleLimit(query));
+  const backup = await service.maintenance.backup(context, readStaleLimit(query));
   const { identity, revision } = backup;
   return {
     type: "stream",
@@ -80,7 +80,7 @@ async function respondToSnapshot({
 }
 
 async function respondToCompact(call: Call<object, CompactRequest>): Promise<Response> {
-  const { revision, compactRevision } = await call.service.keys.write(call.caller, {
+  const { revision, compactRevision } = await call.service.keys.write(call.context, {
     type: "compact",
     revision: toRevision(call.body.revision),
   });
@@ -110,7 +110,7 @@ export const maintenanceRoutes: readonly Route[] = [
       summary: "Get this node's status and effective configuration",
       response: { 200: nodeStatusSchema },
     },
-    handler: async ({ caller, service }) => jsonResponse(service.maintenance.status(caller)),
+    handler: async ({ context, service }) => jsonResponse(service.maintenance.status(context)),
   }),
   route({
     method: "GET",
@@ -121,7 +121,7 @@ export const maintenanceRoutes: readonly Route[] = [
       summary: "Get the state hash, which is the same on all nodes at the same index",
       response: { 200: stateHashSchema },
     },
-    handler: async ({ caller, service }) => jsonResponse(service.maintenance.hash(caller)),
+    handler: async ({ context, service }) => jsonResponse(service.maintenance.hash(context)),
   }),
   route({
     method: "GET",

@@ -237,9 +237,9 @@ test("a stale read of a revision from another node catches up instead of failing
   const { continue: next } = await list(ahead, "prefix=&limit=2&consistency=stale");
   const { memory } = behind.node;
   const barrier = memory.readBarrier.bind(memory);
-  memory.readBarrier = async (deadlineMs) => {
+  memory.readBarrier = async (deadline) => {
     await fill(behind, ["c"]);
-    return await barrier(deadlineMs);
+    return await barrier(deadline);
   };
   const page = await list(behind, `prefix=&limit=2&consistency=stale&continue=${next}`);
   assert.deepEqual(names(page), ["c"]);

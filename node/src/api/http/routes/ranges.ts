@@ -123,7 +123,7 @@ function readPosition(
   return { from: point.start, revision: point.revision };
 }
 
-async function respondToList({ caller, service, query }: Call<ListQuery>): Promise<Response> {
+async function respondToList({ context, service, query }: Call<ListQuery>): Promise<Response> {
   const list = { ...readRange(query), delimiter: readDelimiter(query) };
   const keysOnly = query.keysOnly ?? false;
   const clusterId = service.facts.clusterId();
@@ -135,7 +135,7 @@ async function respondToList({ caller, service, query }: Call<ListQuery>): Promi
     keysOnly,
     counts: query.count ?? false,
   };
-  return await service.keys.range(caller, request, async (found) => {
+  return await service.keys.range(context, request, async (found) => {
     const { rows, groups, revision, count, age } = found;
     const next = nextStart(found);
     const page: Lazy<ListPage> = {
@@ -176,7 +176,7 @@ function readRangeToDelete(query: DeleteQuery): ListRange {
 }
 
 async function respondToDeleteRange({
-  caller,
+  context,
   service,
   query,
   limits,
@@ -186,7 +186,7 @@ async function respondToDeleteRange({
     ...readRangeToDelete(query),
     ...rangeLimitsOf(limits),
   } as const;
-  const { revision, count } = await service.keys.write(caller, write);
+  const { revision, count } = await service.keys.write(context, write);
   return jsonResponse({ revision, deleted: count }, 200, [headers.revision, String(revision)]);
 }
 

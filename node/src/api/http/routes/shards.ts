@@ -18,7 +18,7 @@ export const shardRoutes: readonly Route[] = [
     access: "admin",
     mutates: false,
     schema: { summary: "List the shards, their ranges and the running move", response },
-    handler: async ({ caller, service }) => jsonResponse(await service.sharding.status(caller)),
+    handler: async ({ context, service }) => jsonResponse(await service.sharding.status(context)),
   }),
   route({
     method: "GET",
@@ -30,9 +30,9 @@ export const shardRoutes: readonly Route[] = [
       querystring: { key: binary("Required. It needn't exist") },
       response: { 200: keyLocationSchema },
     },
-    handler: async ({ caller, service, query: { key } }) => {
+    handler: async ({ context, service, query: { key } }) => {
       if (!key?.length) throw new ApiError("INVALID_KEY", "the parameter key is missing or empty");
-      return jsonResponse(await service.sharding.locate(caller, key));
+      return jsonResponse(await service.sharding.locate(context, key));
     },
   }),
   route({
@@ -45,8 +45,8 @@ export const shardRoutes: readonly Route[] = [
       body: shardingRequestSchema,
       response,
     },
-    handler: async ({ caller, service, body }) =>
-      jsonResponse(await service.sharding.configure(caller, body)),
+    handler: async ({ context, service, body }) =>
+      jsonResponse(await service.sharding.configure(context, body)),
   }),
   route({
     method: "POST",
@@ -58,8 +58,8 @@ export const shardRoutes: readonly Route[] = [
       body: recoverShardsRequestSchema,
       response,
     },
-    handler: async ({ caller, service, body }) =>
-      jsonResponse(await service.sharding.recover(caller, body)),
+    handler: async ({ context, service, body }) =>
+      jsonResponse(await service.sharding.recover(context, body)),
   }),
   route({
     method: "POST",
@@ -67,8 +67,8 @@ export const shardRoutes: readonly Route[] = [
     access: "admin",
     mutates: true,
     schema: { summary: "Start to move a prefix to a shard", body: moveRequestSchema, response },
-    handler: async ({ caller, service, body }) =>
-      jsonResponse(await service.sharding.move(caller, body)),
+    handler: async ({ context, service, body }) =>
+      jsonResponse(await service.sharding.move(context, body)),
   }),
   route({
     method: "DELETE",
@@ -76,6 +76,6 @@ export const shardRoutes: readonly Route[] = [
     access: "admin",
     mutates: true,
     schema: { summary: "Cancel the running move", response },
-    handler: async ({ caller, service }) => jsonResponse(await service.sharding.cancel(caller)),
+    handler: async ({ context, service }) => jsonResponse(await service.sharding.cancel(context)),
   }),
 ];

@@ -94,11 +94,11 @@ function checkUnchanged(current: StoredUser, accepted: readonly UserInfo[]): voi
 }
 
 async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): Promise<Response> {
-  const { caller, service, body, query } = call;
+  const { context, service, body, query } = call;
   const [name, { passwords, ifUnchanged, ...fields }] = [nameOf(call), body];
   const problem = fields.namespace ? findNamespaceProblem(fields.namespace) : null;
   if (problem !== null) throw new ApiError("INVALID_BODY", problem);
-  const directory = await service.users.change(caller, {
+  const directory = await service.users.change(context, {
     action: "putUser",
     about: { user: name, ...fields, passwords: passwords?.length },
     edit: (before) => {
@@ -115,7 +115,7 @@ async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): 
 }
 
 async function putRole(call: Call<object, RoleRequest>): Promise<Response> {
-  const { caller, service, body } = call;
+  const { context, service, body } = call;
   const name = nameOf(call);
   const permissions = body.permissions.map((one, at) => {
     const range = toRange(one, `permissions[${at}]`);
@@ -123,7 +123,7 @@ async function putRole(call: Call<object, RoleRequest>): Promise<Response> {
       throw new ApiError("INVALID_KEY", `permissions[${at}] has an empty key, but isn't a range`);
     return { ...range, reads: one.verbs.includes("read"), writes: one.verbs.includes("write") };
   });
-  const directory = await service.users.change(caller, {
+  const directory = await service.users.change(context, {
     action: "putRole",
     about: { role: name, ...body },
     edit: (before) => withRole(before, { name, permissions, managedBy: body.managedBy }),
@@ -145,8 +145,8 @@ export const userRoutes: readonly Route[] = [
     access: "admin",
     mutates: false,
     schema: { summary: "List the users", response: { 200: userListSchema } },
-    handler: async ({ caller, service }) =>
-      jsonResponse({ users: (await service.users.all(caller)).users.map(describeUser) }),
+    handler: async ({ context, service }) =>
+      jsonResponse({ users: (await service.users.all(context)).users.map(describeUser) }),
   }),
   route({
     method: "GET",
@@ -155,7 +155,7 @@ export const userRoutes: readonly Route[] = [
     mutates: false,
     schema: { summary: "Get a user", params, response: { 200: userInfoSchema } },
     handler: async (call) =>
-      jsonResponse(describeUser(await call.service.users.user(call.caller, nameOf(call)))),
+      jsonResponse(describeUser(await call.service.users.user(call.context, nameOf(call)))),
   }),
   route({
     method: "PUT",
@@ -184,7 +184,7 @@ export const userRoutes: readonly Route[] = [
     },
     handler: async (call) => {
       const user = nameOf(call);
-      await call.service.users.change(call.caller, {
+      await call.service.users.change(call.context, {
         action: "deleteUser",
         about: { user },
         edit: (before) => withoutUser(before, user),
@@ -202,10 +202,10 @@ export const userRoutes: readonly Route[] = [
       querystring: { prefix: Type.String({ description: "The tenant's prefix. Required" }) },
       response: { 204: noContent("The history is hidden") },
     },
-    handler: async ({ caller, service, query: { prefix } }) => {
+    handler: async ({ context, service, query: { prefix } }) => {
       if (!prefix) throw new ApiError("INVALID_PARAMETER", "set prefix to the tenant's prefix");
       const entry = { action: "hideHistory", about: { prefix } };
-      await service.users.change(caller, { ...entry, edit: (before) => before, hides: prefix });
+      await service.users.change(context, { ...entry, edit: (before) => before, hides: prefix });
       return deleted;
     },
   }),
@@ -215,8 +215,8 @@ export const userRoutes: readonly Route[] = [
     access: "admin",
     mutates: false,
     schema: { summary: "List the roles", response: { 200: roleListSchema } },
-    handler: async ({ caller, service }) =>
-      jsonResponse({ roles: (await service.users.all(caller)).roles.map(describeRole) }),
+    handler: async ({ context, service }) =>
+      jsonResponse({ roles: (await service.users.all(context)).roles.map(describeRole) }),
   }),
   route({
     method: "GET",
@@ -225,7 +225,7 @@ export const userRoutes: readonly Route[] = [
     mutates: false,
     schema: { summary: "Get a role", params, response: { 200: roleInfoSchema } },
     handler: async (call) =>
-      jsonResponse(describeRole(await call.service.users.role(call.caller, nameOf(call)))),
+      jsonResponse(describeRole(await call.service.users.role(call.context, nameOf(call)))),
   }),
   route({
     method: "PUT",
@@ -257,7 +257,7 @@ export const userRoutes: readonly Route[] = [
     },
     handler: async (call) => {
       const role = nameOf(call);
-      await call.service.users.change(call.caller, {
+      await call.service.users.change(call.context, {
         action: "deleteRole",
         about: { role },
         edit: (before) => withoutRole(before, role),

@@ -15,6 +15,7 @@ import {
 import { encodeHeaders } from "../../../../src/api/grpc/http2/hpack.ts";
 import { encodeSettings } from "../../../../src/api/grpc/http2/settings.ts";
 import type { ServerStream } from "../../../../src/api/grpc/http2/stream.ts";
+import { realRuntime } from "../../../../src/runtime/index.ts";
 import { Scheduler } from "../../../../src/service/index.ts";
 import { UnfinishedHeaders } from "../../../../src/tls/index.ts";
 
@@ -74,7 +75,7 @@ export class RawClient {
       holdTooLarge: () => ({ received() {}, ended() {}, drained() {}, closed() {} }),
       unfinished: new UnfinishedHeaders(),
       headerNames: new Set(),
-      frameQueue: new FrameQueue(new Scheduler().frames),
+      frameQueue: new FrameQueue(new Scheduler(realRuntime).frames),
       handle: (stream) => {
         this.streams.push(stream);
         return { received: ignore, ended: ignore, drained: ignore, closed };

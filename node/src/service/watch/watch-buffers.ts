@@ -4,8 +4,10 @@
  * closed, unless their clients hold less than that watch's client. Their clients can reconnect and
  * resume after their last event. Events that were only read ahead are dropped before that.
  */
-import { setTimeout as pause } from "node:timers/promises";
-import type { MemoryBudget, MemoryClient } from "./memory-budget.ts";
+
+import type { Runtime } from "../../replica/index.ts";
+import { sleep } from "../../replica/index.ts";
+import type { MemoryBudget, MemoryClient } from "../limits/memory-budget.ts";
 
 /** A client gets this long to read a large watch event before it may be disconnected. */
 const READ_GRACE_MS = 5_000;
@@ -32,14 +34,14 @@ interface Reservation {
 
 export class WatchBuffers {
   readonly #budget: MemoryBudget;
-  readonly #monotonicMs: () => number;
+  readonly #runtime: Runtime;
   /** The memory reservation of each connection, oldest first. */
   readonly #reservations = new Map<Connection, Reservation>();
   readonly #ahead = new Map<ReadAhead, Omit<Reservation, "sinceMs">>();
 
-  constructor(budget: MemoryBudget, monotonicMs: () => number = () => performance.now()) {
+  constructor(budget: MemoryBudget, runtime: Runtime) {
     this.#budget = budget;
-    this.#monotonicMs = monotonicMs;
+    this.#runtime = runtime;
   }
 
   /** The total size of the buffered events that clients haven't read yet. */
@@ -50,7 +52,7 @@ export class WatchBuffers {
   /** Replaces a connection's memory reservation for watch events. On failure, it has none. */
   tryReserve(connection: Connection, client: MemoryClient, bytes: number): boolean {
     this.release(connection);
-    const nowMs = this.#monotonicMs();
+    const nowMs = this.#runtime.monotonicMs();
     while (!this.#budget.watches.tryReserve(client, bytes)) {
       const [oldest] = this.#ahead.keys();
       if (oldest !== undefined) {
@@ -93,7 +95,7 @@ export class WatchBuffers {
   /** Reserves memory for a connection's watch events. Retries until it succeeds or is closed. */
   async reserve(connection: Connection, client: MemoryClient, bytes: number): Promise<void> {
     while (!connection.destroyed && !this.tryReserve(connection, client, bytes)) {
-      await pause(RETRY_MS);
+      await sleep(this.#runtime, RETRY_MS);
     }
   }
 

@@ -11,8 +11,10 @@
  *
  * docs/adr/0017-admission.md explains the rules.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { addWait, Rate, type Waits } from "./rate.ts";
+
+import type { ServiceRuntime } from "../../replica/index.ts";
+import { Cancellation, nextTurn } from "../../replica/index.ts";
+import { addWait, Rate } from "../limits/rate.ts";
 
 /** A client counts as active for this long after its last message. */
 export const ACTIVE_MS = 250;
@@ -44,29 +46,22 @@ export interface Lane {
   /** Measures the client's traffic, to decide whether it gets priority as a quiet client. */
   readonly rate: Rate;
   /** The calls that count against the client's concurrency limit, with their start times. */
-  running: Map<Waits, number> | null;
+  running: Map<Cancellation, number> | null;
   /** The last event loop turn in which the client started a large request or part of a scan. */
   lastLongTurn: number;
 }
 
-interface Waiter {
+interface QueuedWork {
   readonly units: number;
-  readonly call: Waits;
+  readonly call: Cancellation;
   readonly end: () => void;
 }
 
 /** One client's waiting work, by kind, so that new requests can't block those in progress. */
-type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
+type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<QueuedWork>>>;
 
 /** A scheduling decision: the client to serve, its queues, and the waiting calls to start. */
-type Choice = readonly [Lane, Queues, readonly Waiter[]];
-
-export interface FairQueueOptions {
-  /** A monotonic clock. */
-  readonly nowMs: () => number;
-  /** The total time for which the event loop has been busy. */
-  readonly busyMs: () => number;
-}
+type Choice = readonly [Lane, Queues, readonly QueuedWork[]];
 
 function unitsOf(bytes: number): number {
   return 1 + bytes / BYTES_PER_UNIT;
@@ -76,14 +71,14 @@ function unitsOf(bytes: number): number {
 export class FairQueue {
   /** The one queue in which all clients without any permission wait together. */
   readonly anonymous: Lane;
-  readonly #options: FairQueueOptions;
+  readonly #runtime: ServiceRuntime;
   /** The clients with waiting work. The first one is served next. */
   readonly #waiting = new Map<Lane, Queues>();
   /** The quiet clients that busy ones pause for, each with the start time of its only request. */
   readonly #urgent = new Map<Lane, number>();
   readonly #pauses: Rate;
   #pausedAtMs: number | null = null;
-  #timer: NodeJS.Timeout | undefined;
+  #stopTimer: (() => void) | undefined;
   #isDue = false;
   #longTurns = 0;
   /** The most recently active client. Used to detect whether a client has the node to itself. */
@@ -91,16 +86,15 @@ export class FairQueue {
   #lastAtMs = Number.NEGATIVE_INFINITY;
   #otherAtMs = Number.NEGATIVE_INFINITY;
   /** For each low-traffic client: its latest request, and until when it counts as active. */
-  readonly #quiet = new Map<Lane, { readonly call: Waits; untilMs: number }>();
+  readonly #quiet = new Map<Lane, { readonly call: Cancellation; untilMs: number }>();
   #window: number = WINDOW_MIN.besideQuiet;
   /** The event loop load since busy clients' concurrency limit was last adjusted. */
   #period = { startMs: 0, busyMs: 0, wasFull: false };
 
-  constructor(options: FairQueueOptions) {
-    this.#options = options;
+  constructor(runtime: ServiceRuntime) {
+    this.#runtime = runtime;
     this.anonymous = this.createLane();
-    this.#pauses = new Rate(PAUSE.burstMs, options.nowMs);
-    this.#pauses.perSecond = PAUSE.msPerSecond;
+    this.#pauses = new Rate(runtime, PAUSE.burstMs, PAUSE.msPerSecond);
   }
 
   /** Whether any client has work waiting in the fair queue. */
@@ -109,22 +103,21 @@ export class FairQueue {
   }
 
   createLane(): Lane {
-    const rate = new Rate(QUIET.burstMs, this.#options.nowMs);
-    rate.perSecond = QUIET.unitsPerSecond;
+    const rate = new Rate(this.#runtime, QUIET.burstMs, QUIET.unitsPerSecond);
     return { rate, running: null, lastLongTurn: 0 };
   }
 
   /** Records that a latency-sensitive client is active, so that other clients leave it time. */
   noteActive(lane: Lane): void {
     if (lane !== this.#last) [this.#last, this.#otherAtMs] = [lane, this.#lastAtMs];
-    this.#lastAtMs = this.#options.nowMs();
+    this.#lastAtMs = this.#runtime.monotonicMs();
   }
 
   /** Waits for a request's turn. It counts against its client's concurrency until it ends. */
-  startRequest(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
+  startRequest(lane: Lane, call: Cancellation, bytes: number): Promise<void> | undefined {
     const isLarge = bytes > LARGE_REQUEST_BYTES;
     if (!isLarge && this.#isFree(lane)) return undefined;
-    const nowMs = this.#options.nowMs();
+    const nowMs = this.#runtime.monotonicMs();
     const units = unitsOf(bytes);
     const running = windowOf(lane, nowMs);
     if (!this.#isQuiet(lane, units) || isLarge || running.size >= this.#windowAt(nowMs))
@@ -139,10 +132,10 @@ export class FairQueue {
   }
 
   /** Stops counting a call against its client's concurrency limit, if it was counted. */
-  endRequest(lane: Lane, call: Waits): void {
+  endRequest(lane: Lane, call: Cancellation): void {
     if (this.#urgent.size > 0) this.#urgent.delete(lane);
     const quiet = this.#quiet.get(lane);
-    if (quiet?.call === call) quiet.untilMs = this.#options.nowMs() + ACTIVE_MS;
+    if (quiet?.call === call) quiet.untilMs = this.#runtime.monotonicMs() + ACTIVE_MS;
     if (lane.running?.delete(call)) this.#schedule();
   }
 
@@ -152,7 +145,7 @@ export class FairQueue {
   }
 
   /** Waits for a client's turn in the fair queue to process or send one stream message. */
-  nextMessage(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
+  nextMessage(lane: Lane, call: Cancellation, bytes: number): Promise<void> | undefined {
     const units = unitsOf(bytes);
     if (this.#isFree(lane) || this.#isQuiet(lane, units)) return undefined;
     return this.#wait(lane, "messages", { call, units });
@@ -160,12 +153,12 @@ export class FairQueue {
 
   /** Waits for a client's turn to run the next step of a range scan, at least one loop turn. */
   nextSlice(lane: Lane): Promise<void> {
-    if (this.#isFree(lane) || this.#isQuiet(lane, SLICE_UNITS)) return nextTurn();
-    return this.#wait(lane, "slices", { call: { ends: null }, units: LONG });
+    if (this.#isFree(lane) || this.#isQuiet(lane, SLICE_UNITS)) return nextTurn(this.#runtime);
+    return this.#wait(lane, "slices", { call: new Cancellation(), units: LONG });
   }
 
   #isFree(lane: Lane): boolean {
-    return !this.isContended && this.#isAlone(lane, this.#options.nowMs());
+    return !this.isContended && this.#isAlone(lane, this.#runtime.monotonicMs());
   }
 
   #isAlone(lane: Lane, nowMs: number): boolean {
@@ -196,7 +189,7 @@ export class FairQueue {
     return Math.max(this.#window, this.#windowMinAt(nowMs));
   }
 
-  #wait(lane: Lane, queue: keyof Queues, waiter: Omit<Waiter, "end">): Promise<void> {
+  #wait(lane: Lane, queue: keyof Queues, waiter: Omit<QueuedWork, "end">): Promise<void> {
     const queues = this.#waiting.get(lane) ?? {
       requests: new Set(),
       messages: new Set(),
@@ -212,19 +205,19 @@ export class FairQueue {
   #schedule(): void {
     if (this.#isDue || !this.isContended) return;
     this.#isDue = true;
-    setImmediate(() => {
+    this.#runtime.defer(() => {
       this.#isDue = false;
       this.#serve();
     });
   }
 
   #serve(): void {
-    clearTimeout(this.#timer);
-    const nowMs = this.#options.nowMs();
+    this.#stopTimer?.();
+    const nowMs = this.#runtime.monotonicMs();
     const pauseMs = this.#pauseMs(nowMs);
     if (pauseMs === 0 && this.#serveLanes(nowMs)) this.#schedule();
     else if (this.isContended)
-      this.#timer = setTimeout(() => this.#serve(), pauseMs || WINDOW_MS / 4);
+      this.#stopTimer = this.#runtime.after(pauseMs || WINDOW_MS / 4, () => this.#serve());
   }
 
   /** Returns how long busy clients must wait so that a low-traffic client is served first. */
@@ -281,7 +274,11 @@ export class FairQueue {
   }
 
   /** Returns a client's next waiting message and scan step, and request if its limit allows. */
-  #nextOf(lane: Lane, { requests, messages, slices }: Queues, nowMs: number): readonly Waiter[] {
+  #nextOf(
+    lane: Lane,
+    { requests, messages, slices }: Queues,
+    nowMs: number,
+  ): readonly QueuedWork[] {
     const hasRoom =
       windowOf(lane, nowMs).size < this.#windowAt(nowMs) || this.#isAlone(lane, nowMs);
     this.#period.wasFull ||= !hasRoom && requests.size > 0;
@@ -292,7 +289,7 @@ export class FairQueue {
   #adjustWindow(nowMs: number): void {
     const { startMs, busyMs, wasFull } = this.#period;
     if (nowMs - startMs < GROWTH.intervalMs) return;
-    this.#period = { startMs: nowMs, busyMs: this.#options.busyMs(), wasFull: false };
+    this.#period = { startMs: nowMs, busyMs: this.#runtime.busyMs(), wasFull: false };
     const utilization = (this.#period.busyMs - busyMs) / (nowMs - startMs);
     const grows = wasFull && utilization < GROWTH.utilizationMax;
     const window = grows ? this.#window * GROWTH.factor : this.#window / GROWTH.factor;
@@ -308,7 +305,7 @@ function start([lane, { requests }, waiters]: Choice, nowMs: number): void {
 }
 
 /** Returns a client's calls in progress, dropping those too old to count against its limit. */
-function windowOf(lane: Lane, nowMs: number): Map<Waits, number> {
+function windowOf(lane: Lane, nowMs: number): Map<Cancellation, number> {
   lane.running ??= new Map();
   for (const [call, startedMs] of lane.running) {
     if (nowMs - startedMs < WINDOW_MS) break;

@@ -12,20 +12,22 @@
 import type { Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
-import type { LimitsConfig } from "../config/index.ts";
-import { ApiError } from "./api-error.ts";
-import { type Audit, type Peer, recordRejection } from "./audit.ts";
-import type { ClientCertificate, Identity, Permission } from "./authorization.ts";
-import type { Caller, Gate } from "./gate.ts";
-import type { Clients, ClientUsage } from "./limits/clients.ts";
-import type { Connections } from "./limits/connections.ts";
-import type { FairQueue, Lane } from "./limits/fair-queue.ts";
-import { Groups } from "./limits/groups.ts";
-import type { MemoryBudget, MemoryKind } from "./limits/memory-budget.ts";
-import type { Waits } from "./limits/rate.ts";
-import { onBehalfOf } from "./limits/scheduler.ts";
-import { VerificationQueue } from "./limits/verification-queue.ts";
-import type { UserSync } from "./users/user-sync.ts";
+import type { LimitsConfig } from "../../config/index.ts";
+import type { Runtime } from "../../replica/index.ts";
+import { Cancellation, Deadline } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import { type Audit, type Peer, recordRejection } from "../audit.ts";
+import type { ClientCertificate, Identity, Permission } from "../authorization.ts";
+import type { Context } from "../context.ts";
+import type { Gate } from "../gate.ts";
+import type { MemoryBudget, MemoryKind } from "../limits/memory-budget.ts";
+import { onBehalfOf } from "../limits/scheduler.ts";
+import type { UserSync } from "../users/user-sync.ts";
+import type { Clients, ClientUsage } from "./clients.ts";
+import type { Connections } from "./connections.ts";
+import type { FairQueue, Lane } from "./fair-queue.ts";
+import { Groups } from "./groups.ts";
+import { VerificationQueue } from "./verification-queue.ts";
 
 /**
  * Who may call a method. Others are rejected before the body is read.
@@ -74,6 +76,7 @@ export interface CallSource {
 }
 
 export interface AdmissionOptions {
+  readonly runtime: Runtime;
   readonly gate: Gate;
   readonly clients: Clients;
   readonly connections: Connections;
@@ -117,7 +120,7 @@ export class Admission {
       evictable: new Groups(),
       large: new Set(),
       withoutOwner: new Set(),
-      verifications: new VerificationQueue(),
+      verifications: new VerificationQueue(options.runtime),
     };
   }
 
@@ -159,8 +162,9 @@ export class AdmittedCall {
    * reads `rejection`, or the call is rejected.
    */
   readonly verifying: Promise<void> | undefined;
-  /** How long the request has been queued. This time counts against its deadline. */
-  waitedMs = 0;
+  /** When the call's headers arrived, and when its latest request did, on the monotonic clock. */
+  readonly openedAtMs: number;
+  receivedAtMs: number;
   readonly #shared: Shared;
   readonly #rules: MethodRules;
   readonly #source: CallSource;
@@ -179,7 +183,9 @@ export class AdmittedCall {
   #requests = 0;
   /** The client's address. Set only while the call may be dropped to make room for others. */
   #address: string | null = null;
-  readonly #waits: Waits = { ends: null };
+  /** Ends the call's waits in queues, and the deadlines of its requests. */
+  readonly #cancellation = new Cancellation();
+  #errorTurn: Cancellation | null = null;
   #isFinished = false;
   #isClosed = false;
 
@@ -187,6 +193,8 @@ export class AdmittedCall {
     this.#shared = shared;
     this.#rules = rules;
     this.#source = source;
+    this.openedAtMs = shared.runtime.monotonicMs();
+    this.receivedAtMs = this.openedAtMs;
     if (rules.access === "public") return;
     const turn = this.#verificationTurn(source.authorization);
     if (turn === undefined) {
@@ -195,7 +203,7 @@ export class AdmittedCall {
     }
     this.rejection = new ApiError("OVERLOADED", "the call ended before its token was verified");
     this.verifying = turn.then(() => {
-      if (this.#isOpen()) this.#admit();
+      if (this.isOpen) this.#admit();
     });
   }
 
@@ -227,22 +235,22 @@ export class AdmittedCall {
   #verificationTurn(authorization: string | undefined): Promise<void> | undefined {
     const { gate, verifications } = this.#shared;
     if (!verifications.isBusy || !gate.isCostlyToVerify(authorization)) return undefined;
-    return this.#timed(verifications.wait(this.#source.peer.remoteAddress ?? "", this.#waits));
+    return verifications.wait(this.#source.peer.remoteAddress ?? "", this.#cancellation);
   }
 
   /** Verifies a request's auth token, and records how long a costly verification takes. */
   #verify(authorization: string | undefined): Identity {
-    const { gate, verifications } = this.#shared;
+    const { gate, verifications, runtime } = this.#shared;
     const { peer } = this.#source;
     if (!gate.isCostlyToVerify(authorization)) return gate.authenticate(authorization, peer);
-    const startedMs = performance.now();
+    const startedMs = runtime.monotonicMs();
     let isUseful = false;
     try {
       const identity = gate.authenticate(authorization, peer);
       isUseful = gate.hasVerb(identity, null);
       return identity;
     } finally {
-      verifications.charge(peer.remoteAddress ?? "", performance.now() - startedMs, isUseful);
+      verifications.charge(peer.remoteAddress ?? "", runtime.monotonicMs() - startedMs, isUseful);
     }
   }
 
@@ -266,38 +274,40 @@ export class AdmittedCall {
   }
 
   /**
-   * Returns the caller for a request to the service, with its current permissions.
+   * Returns the context for a request to the service, with the client's current permissions.
+   * @param startedAtMs when the timeout began, on the monotonic clock. Default: now.
    * @throws ApiError TOKEN_EXPIRED, TOKEN_INVALID, FORBIDDEN or STALENESS_EXCEEDED if it must end
    */
-  caller(deadlineMs: number): Caller {
-    const identity = this.identify();
-    const caller = { identity, peer: this.#source.peer, deadlineMs, call: this };
-    const { gate, userSync } = this.#shared;
-    if (identity === null) return caller;
+  context(timeoutMs: number, startedAtMs?: number): Context {
+    const { gate, userSync, runtime } = this.#shared;
+    const [identity, cancellation] = [this.identify(), this.#cancellation];
+    const deadline = new Deadline(runtime, timeoutMs, { startedAtMs, cancellation });
+    const context = { identity, peer: this.#source.peer, deadline, call: this };
+    if (identity === null) return context;
     if (identity.user === undefined) {
       // A new node may not know yet that the client has lost a namespace. If the users are damaged,
       // it never will, and an administrator must still be able to rescue the keys.
-      const isKnown = userSync.hasBeenValid || (userSync.isUnreadable && gate.isAdmin(caller));
-      return isKnown ? caller : { ...caller, confirmUser: this.#confirmationOf(identity) };
+      const isKnown = userSync.hasBeenValid || (userSync.isUnreadable && gate.isAdmin(context));
+      return isKnown ? context : { ...context, confirmUser: this.#confirmationOf(identity) };
     }
-    if (userSync.isValid) return caller;
+    if (userSync.isValid) return context;
     // This node's data may be current even so, and would reach a removed user without end.
     if (userSync.isCutOff) {
       const why = "this node is cut off from shard 0, which stores the users";
       throw new ApiError("STALENESS_EXCEEDED", `${why}. Reconnect to another node`);
     }
-    return { ...caller, confirmUser: this.#confirmationOf(identity) };
+    return { ...context, confirmUser: this.#confirmationOf(identity) };
   }
 
   /** Returns a function that loads the current users, and fails if a user's grants differ. */
-  #confirmationOf(identity: Identity): Caller["confirmUser"] {
+  #confirmationOf(identity: Identity): Context["confirmUser"] {
     const { gate, userSync } = this.#shared;
     const grantsOf = (one: Identity | null) =>
       VERBS.map((verb) => gate.rangesOf({ identity: one }, verb));
     let isConfirmed = false;
-    return async (deadlineMs, isWrite) => {
+    return async (deadline, isWrite) => {
       if (isConfirmed) return;
-      await (isWrite ? userSync.beforeWrite(deadlineMs) : userSync.current(deadlineMs));
+      await (isWrite ? userSync.beforeWrite(deadline) : userSync.current(deadline));
       const current = this.identify();
       if (current !== identity && !isDeepStrictEqual(grantsOf(current), grantsOf(identity))) {
         const why = "this node had missed a change of the user's permissions";
@@ -310,7 +320,7 @@ export class AdmittedCall {
   /**
    * Returns the call's identity, verifying it again if the call is open-ended or the token keys or
    * policies have changed. So a finite call, such as a backup, may outlast its token.
-   * @throws as `caller`
+   * @throws as `context`
    */
   identify(): Identity | null {
     if (this.identity === null) return null;
@@ -338,7 +348,7 @@ export class AdmittedCall {
   /** Rechecks the client's permissions before more of its response is sent. @throws ApiError */
   authorizeResponse(): void {
     if (this.identify() === this.#grantedTo || this.#permissions.length === 0) return;
-    this.#shared.gate.check(this.caller(0), this.#permissions);
+    this.#shared.gate.check(this.context(0), this.#permissions);
   }
 
   /**
@@ -418,17 +428,19 @@ export class AdmittedCall {
    */
   nextRequest(bytes: number): Promise<void> | undefined {
     this.#requests += 1;
-    if (!this.#isOpen() || this.#rules.isLogin) return undefined;
+    this.receivedAtMs = this.#shared.runtime.monotonicMs();
+    if (!this.isOpen || this.#rules.isLogin) return undefined;
     const usage = this.#requests > 1 ? this.#usage : null;
-    const paced = usage === null ? undefined : this.#shared.clients.paceRequest(usage, this.#waits);
-    return this.#timed(paced?.then(() => this.#receive(bytes)) ?? this.#receive(bytes));
+    const paced =
+      usage === null ? undefined : this.#shared.clients.paceRequest(usage, this.#cancellation);
+    return paced?.then(() => this.#receive(bytes)) ?? this.#receive(bytes);
   }
 
   /** Admits a compressed request again, with its real size. @throws ApiError OVERLOADED */
   nextInflated(bytes: number): Promise<void> | undefined {
     this.holdRequest(bytes);
-    this.#shared.queue.endRequest(this.#lane(), this.#waits);
-    return this.#rules.isLogin ? undefined : this.#timed(this.#receive(bytes));
+    this.#shared.queue.endRequest(this.#lane(), this.#cancellation);
+    return this.#rules.isLogin ? undefined : this.#receive(bytes);
   }
 
   /** Waits until a stream may send a message of about this size. Authorize it afterwards. */
@@ -453,25 +465,32 @@ export class AdmittedCall {
   finish(error: ApiError | null): Promise<unknown> | undefined {
     if (this.#isFinished) return undefined;
     this.#isFinished = true;
-    this.#endWaits();
+    this.cancel();
     this.keepRequest(0);
     if (this.#isClosed) this.#releaseStream();
     const { clients, queue, audit, withoutOwner } = this.#shared;
     if (this.owner === null) withoutOwner.delete(this);
-    queue.endRequest(this.#lane(), this.#waits);
+    queue.endRequest(this.#lane(), this.#cancellation);
     if (this.#usage !== null) clients.leave(this.#usage, this.#isInFlight);
     if (error === null || !isRejection(error)) return undefined;
     const { name: method, peer } = this.#source;
     const rejection = { action: "call", about: { method }, error };
     recordRejection(audit, { identity: this.identity, peer }, rejection);
     if (error.extras.delay !== undefined || this.#isClosed) return error.extras.delay;
-    return queue.nextMessage(this.#lane(), this.#waits, 0);
+    this.#errorTurn = new Cancellation();
+    return queue.nextMessage(this.#lane(), this.#errorTurn, 0);
+  }
+
+  /** Stops the work for the call, because its client won't get any more of the response. */
+  cancel(): void {
+    this.#cancellation.cancel();
   }
 
   /** Reports that the transport has sent everything, or that the client has left. */
   close(): void {
     this.#isClosed = true;
-    this.#endWaits();
+    this.#errorTurn?.cancel();
+    this.cancel();
     if (this.#isFinished) this.#releaseStream();
   }
 
@@ -482,20 +501,20 @@ export class AdmittedCall {
   async logIn(request: LoginRequest): Promise<LoginResponse & { identity: Identity }> {
     const { gate, clients, queue } = this.#shared;
     const login = await gate.logIn(request, this.#source.peer);
-    if (this.#isOpen()) await queue.nextMessage(clients.laneOf(login.identity), this.#waits, 0);
+    if (this.isOpen) await queue.nextMessage(clients.laneOf(login.identity), this.#cancellation, 0);
     return login;
   }
 
   /** Verifies a token that was sent in place of a password. @throws as `Gate.authenticate` */
   async logInWithToken(token: string): Promise<Identity> {
     const { gate, clients, queue } = this.#shared;
-    const turn = this.#isOpen() ? this.#verificationTurn(`Bearer ${token}`) : undefined;
+    const turn = this.isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
     // Await only if the token check is queued, so each login is counted before the next starts.
     if (turn !== undefined) await turn;
-    if (!this.#isOpen()) throw new ApiError("LOGIN_FAILED", "the client has left");
+    if (!this.isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
     const lane = gate.hasVerb(identity, null) ? clients.laneOf(identity) : queue.anonymous;
-    await queue.nextMessage(lane, this.#waits, 0);
+    await queue.nextMessage(lane, this.#cancellation, 0);
     return identity;
   }
 
@@ -526,13 +545,9 @@ export class AdmittedCall {
     return (this.owner && this.#usage?.lane) ?? this.#shared.queue.anonymous;
   }
 
-  /** Whether the client has left, so that no work should be done for it. */
-  get isClosed(): boolean {
-    return this.#isClosed;
-  }
-
-  #isOpen(): boolean {
-    return !this.#isFinished && !this.#isClosed;
+  /** Whether work for the call is still wanted. */
+  get isOpen(): boolean {
+    return !this.#cancellation.isCanceled;
   }
 
   #authenticate(): Identity {
@@ -550,9 +565,9 @@ export class AdmittedCall {
     const access = identity.namespace === undefined ? this.#rules.access : this.#namespaceAccess();
     if (access === "token" || access === "public") return;
     const { gate } = this.#shared;
-    const caller = { identity, peer: this.#source.peer };
-    if (access !== "readOrWrite") gate.authorizeVerb(caller, access);
-    else if (!gate.hasVerb(identity, "write")) gate.authorizeVerb(caller, "read");
+    const context = { identity, peer: this.#source.peer };
+    if (access !== "readOrWrite") gate.authorizeVerb(context, access);
+    else if (!gate.hasVerb(identity, "write")) gate.authorizeVerb(context, "read");
   }
 
   /** Returns the access that a client in a namespace needs. It never has `admin`. */
@@ -569,34 +584,22 @@ export class AdmittedCall {
 
   /** Waits until the client is within its byte rate, and then for its turn among the clients. */
   #pace(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
-    if (!this.#isOpen()) return undefined;
+    if (!this.isOpen) return undefined;
     const usage = this.#usage;
-    const paced = usage && this.#shared.clients.paceBytes(usage, bytes, this.#waits);
+    const paced = usage && this.#shared.clients.paceBytes(usage, bytes, this.#cancellation);
     return paced?.then(() => this.#turn(bytes, kind)) ?? this.#turn(bytes, kind);
   }
 
   #turn(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
-    if (!this.#isOpen()) return undefined;
+    if (!this.isOpen) return undefined;
     const [{ queue }, lane] = [this.#shared, this.#lane()];
     // Queue anonymous and admin calls, such as monitoring's, without marking a client active.
     if (this.owner === null || this.#rules.access === "admin")
-      return queue.nextMessage(lane, this.#waits, bytes);
+      return queue.nextMessage(lane, this.#cancellation, bytes);
     queue.noteActive(lane);
     return kind === "request"
-      ? queue.startRequest(lane, this.#waits, bytes)
-      : queue.nextMessage(lane, this.#waits, bytes);
-  }
-
-  #timed(turn: Promise<void> | undefined): Promise<void> | undefined {
-    if (turn === undefined || this.#rules.isOpenEnded) return turn;
-    const startedMs = performance.now();
-    return turn.then(() => {
-      this.waitedMs += performance.now() - startedMs;
-    });
-  }
-
-  #endWaits(): void {
-    if (this.#waits.ends !== null) for (const end of this.#waits.ends) end();
+      ? queue.startRequest(lane, this.#cancellation, bytes)
+      : queue.nextMessage(lane, this.#cancellation, bytes);
   }
 
   /**

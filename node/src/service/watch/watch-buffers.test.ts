@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBudget } from "./memory-budget.ts";
+import { realRuntime } from "../../runtime/index.ts";
+import { MemoryBudget } from "../limits/memory-budget.ts";
 import { WatchBuffers } from "./watch-buffers.ts";
 
 const MIB = 2 ** 20;
@@ -18,7 +19,7 @@ function makeConnection() {
 
 function makeBuffers(monotonicMs: () => number): WatchBuffers {
   const budget = new MemoryBudget({ memoryBudgetBytes: 64 * MIB, pageBytesMax: MIB });
-  return new WatchBuffers(budget, monotonicMs);
+  return new WatchBuffers(budget, { ...realRuntime, monotonicMs });
 }
 
 test("the connections that have held memory the longest are closed when it's needed", () => {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { Cancellation } from "../../replica/index.ts";
+import { realRuntime } from "../../runtime/index.ts";
 import {
   ACTIVE_MS,
   FairQueue,
@@ -9,13 +11,16 @@ import {
   WINDOW_MIN,
   WINDOW_MS,
 } from "./fair-queue.ts";
-import type { Waits } from "./rate.ts";
 
 /** A queue on a simulated clock. Its event loop is always busy, unless `isIdle` is set. */
 function setUp(t: TestContext) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const clock = { nowMs: 1000, busyMs: 0, isIdle: false };
-  const queue = new FairQueue({ nowMs: () => clock.nowMs, busyMs: () => clock.busyMs });
+  const queue = new FairQueue({
+    ...realRuntime,
+    monotonicMs: () => clock.nowMs,
+    busyMs: () => clock.busyMs,
+  });
   const pass = async (ms: number): Promise<void> => {
     clock.nowMs += ms;
     if (!clock.isIdle) clock.busyMs += ms;
@@ -24,10 +29,10 @@ function setUp(t: TestContext) {
   };
   const createClient = () => {
     const lane = queue.createLane();
-    const started: Waits[] = [];
+    const started: Cancellation[] = [];
     const send = (count: number): void => {
       for (let at = 0; at < count; at += 1) {
-        const call: Waits = { ends: null };
+        const call = new Cancellation();
         queue.noteActive(lane);
         const turn = queue.startRequest(lane, call, 0);
         if (turn === undefined) started.push(call);
@@ -147,7 +152,7 @@ test("each turn of the event loop starts only one large request", async (t) => {
   const lane = queue.createLane();
   let started = 0;
   for (let count = 0; count < 10; count += 1) {
-    void queue.startRequest(lane, { ends: null }, LARGE_REQUEST_BYTES + 1)?.then(() => {
+    void queue.startRequest(lane, new Cancellation(), LARGE_REQUEST_BYTES + 1)?.then(() => {
       started += 1;
     });
   }
@@ -173,11 +178,11 @@ test("a client's small messages don't each have to wait for a step of that clien
   const { queue } = setUp(t);
   const lane = queue.createLane();
   for (let count = 0; count < 10; count += 1)
-    void queue.startRequest(lane, { ends: null }, LARGE_REQUEST_BYTES + 1);
+    void queue.startRequest(lane, new Cancellation(), LARGE_REQUEST_BYTES + 1);
   let sent = 0;
   for (let count = 0; count < 500; count += 1) {
     void queue.nextSlice(lane);
-    void Promise.resolve(queue.nextMessage(lane, { ends: null }, 0)).then(() => {
+    void Promise.resolve(queue.nextMessage(lane, new Cancellation(), 0)).then(() => {
       sent += 1;
     });
   }

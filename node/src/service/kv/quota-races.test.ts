@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, until } from "../../../testing/api/http/api.ts";
-import { ReplicaError } from "../../replica/index.ts";
-import { codeOf } from "../api-error.ts";
+import { codeOf, ReplicaError } from "../../replica/index.ts";
+import { deadlineIn } from "../../runtime/index.ts";
 
 const condition = { type: "none" } as const;
 
@@ -20,21 +20,21 @@ async function open(quota: { readonly keys?: number; readonly bytes?: number }) 
   const { service } = api.setup;
   const { memory } = api.node;
   service.quotas.follow([{ prefix: "q/", ...quota }]);
-  const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 5000 };
+  const context = { identity: service.gate.authenticate(api.bearer()), deadline: deadlineIn(5000) };
   return {
-    ...{ service, memory, caller, [Symbol.asyncDispose]: () => api[Symbol.asyncDispose]() },
+    ...{ service, memory, context, [Symbol.asyncDispose]: () => api[Symbol.asyncDispose]() },
     set: (key: string, length = 1) =>
-      service.keys.write(caller, { ...put(key, length), condition }),
+      service.keys.write(context, { ...put(key, length), condition }),
     used: () => service.quotas.inForce[0]?.used,
     /** Runs writes so that all pass the quota check before any is applied. Returns outcomes. */
     async race(...writes: readonly (() => Promise<unknown>)[]): Promise<readonly string[]> {
       const admitted = Promise.withResolvers<void>();
       const propose = memory.propose.bind(memory);
       let proposals = 0;
-      memory.propose = async (command, deadlineMs) => {
+      memory.propose = async (command, deadline) => {
         proposals += 1;
         await admitted.promise;
-        return await propose(command, deadlineMs);
+        return await propose(command, deadline);
       };
       const outcomes = [];
       for (const write of writes) {
@@ -52,7 +52,7 @@ test("if two batches need the quota that the same delete frees, one is rejected"
   await store.set("q/old");
   const rename = (key: string) => () =>
     store.service.keys.write(
-      { ...store.caller, idempotency: { key, parameters: "[]", body: Buffer.alloc(0) } },
+      { ...store.context, idempotency: { key, parameters: "[]", body: Buffer.alloc(0) } },
       { type: "batch", operations: [remove("q/old"), put(key)] },
     );
   assert.deepEqual(await store.race(rename("q/a"), rename("q/b")), ["OK", "QUOTA_EXCEEDED"]);
@@ -69,7 +69,7 @@ test("if two transactions need the quota that the same range delete frees, one i
       { ...put(key), returnsPrevious: false },
     ] as const;
     const request = { comparisons: [], success, failure: [] };
-    return store.service.transactions.run(store.caller, request, async () => null);
+    return store.service.transactions.run(store.context, request, async () => null);
   };
   assert.deepEqual(await store.race(rename("q/a"), rename("q/b")), ["OK", "QUOTA_EXCEEDED"]);
   assert.equal(store.used()?.keys, 1);
@@ -79,14 +79,14 @@ test("a put that was checked as an overwrite fails if a concurrent write shrinks
   await using store = await open({ bytes: 1500 });
   await store.set("q/a", 1000);
   const operations = [put("q/a", 1), put("q/b", 800)];
-  const move = () => store.service.keys.write(store.caller, { type: "batch", operations });
+  const move = () => store.service.keys.write(store.context, { type: "batch", operations });
   assert.deepEqual(await store.race(move, () => store.set("q/a", 1000)), ["OK", "QUOTA_EXCEEDED"]);
 });
 
 test("concurrent overwrites and a delete all succeed when the quota is full", async () => {
   await using store = await open({ keys: 1 });
   await store.set("q/a");
-  const drop = () => store.service.keys.write(store.caller, { ...remove("q/a"), condition });
+  const drop = () => store.service.keys.write(store.context, { ...remove("q/a"), condition });
   const overwrite = () => store.set("q/a", 9);
   assert.deepEqual(await store.race(overwrite, overwrite, drop, overwrite), Array(4).fill("OK"));
 });
@@ -97,9 +97,9 @@ test("a timed-out write keeps its quota reservation until it can no longer commi
     const propose = store.memory.propose.bind(store.memory);
     const { mock } = t.mock.method(store.memory, "propose");
     mock.mockImplementationOnce(async (late) => {
-      mock.mockImplementationOnce(async (next, deadlineMs) => {
-        if (commits) await propose(late, deadlineMs);
-        return await propose(next, deadlineMs);
+      mock.mockImplementationOnce(async (next, deadline) => {
+        if (commits) await propose(late, deadline);
+        return await propose(next, deadline);
       }, 1);
       throw new ReplicaError("OUTCOME_UNKNOWN", "the deadline has passed");
     });

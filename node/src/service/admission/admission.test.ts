@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Socket } from "node:net";
 import { test } from "node:test";
-import { makeApi, type TestApi } from "../../testing/api/http/api.ts";
-import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
+import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
+import { ISSUER, makeDirectory } from "../../../testing/auth/auth.ts";
 import { type MethodRules, NO_METHOD } from "./admission.ts";
 
 const lock: MethodRules = { ...NO_METHOD, access: "token", isOpenEnded: true };

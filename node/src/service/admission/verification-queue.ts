@@ -4,21 +4,24 @@
  * time, they wait here. Addresses are served round-robin, those without a recent failure first.
  */
 import { LRUCache } from "lru-cache";
-import { addWait, Rate, type Waits } from "./rate.ts";
+import type { Cancellation, Runtime } from "../../replica/index.ts";
+import { addWait, Rate } from "../limits/rate.ts";
 
 /** Token verification may use 200 ms of CPU per second, in bursts of at most 10 ms. */
 const SHARE = { msPerSecond: 200, burstMs: 50 } as const;
 
 export class VerificationQueue {
-  readonly #spent = new Rate(SHARE.burstMs, () => performance.now());
+  readonly #runtime: Runtime;
+  readonly #spent: Rate;
   /** The waiting verifications by address. The first address is served next. */
   readonly #waiting = new Map<string, Set<() => void>>();
   /** Client addresses whose most recent token was invalid or granted no permissions. */
   readonly #failed = new LRUCache<string, true>({ max: 4096 });
   #isServing = false;
 
-  constructor() {
-    this.#spent.perSecond = SHARE.msPerSecond;
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+    this.#spent = new Rate(runtime, SHARE.burstMs, SHARE.msPerSecond);
   }
 
   /** Whether a token must queue for verification: others wait, or the CPU budget is used up. */
@@ -34,10 +37,10 @@ export class VerificationQueue {
   }
 
   /** Queues a call until its token may be verified. It also resolves if the call ends first. */
-  wait(address: string, call: Waits): Promise<void> {
+  wait(address: string, call: Cancellation): Promise<void> {
     const queue = this.#waiting.get(address) ?? new Set();
     this.#waiting.set(address, queue);
-    if (!this.#isServing) setImmediate(this.#serve);
+    if (!this.#isServing) this.#runtime.defer(this.#serve);
     this.#isServing = true;
     return addWait(queue, call, (end) => end);
   }
@@ -46,7 +49,7 @@ export class VerificationQueue {
   readonly #serve = (): void => {
     const waitMs = this.#spent.waitMs();
     if (waitMs > 0) {
-      setTimeout(this.#serve, waitMs);
+      this.#runtime.after(waitMs, this.#serve);
       return;
     }
     const { 0: first = [], 1: last = [] } = Object.groupBy(this.#waiting, ([address]) =>
@@ -58,7 +61,7 @@ export class VerificationQueue {
       if (start === undefined) continue;
       start();
       this.#waiting.set(address, queue);
-      setImmediate(this.#serve);
+      this.#runtime.defer(this.#serve);
       return;
     }
     this.#isServing = false;

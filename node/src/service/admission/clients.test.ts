@@ -2,19 +2,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ClientLimits } from "@kvcluster/protocol";
+import { Cancellation } from "../../replica/index.ts";
+import { realRuntime } from "../../runtime/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { CLIENTS_MAX, Clients, DELAYED_REJECTIONS_MAX, REJECTIONS_PER_SECOND } from "./clients.ts";
 import { FairQueue } from "./fair-queue.ts";
-import type { Waits } from "./rate.ts";
 
 function makeClients(requestsInFlightMax = 1_000_000) {
   const clock = { nowMs: 5_000_000.25 };
+  const runtime = { ...realRuntime, monotonicMs: () => clock.nowMs, busyMs: () => 0 };
   const lines: object[] = [];
   const clients = new Clients({
     requestsInFlightMax,
-    queue: new FairQueue({ nowMs: () => clock.nowMs, busyMs: () => 0 }),
-    nowMs: () => clock.nowMs,
+    queue: new FairQueue(runtime),
+    runtime,
     authorizer: { tenantOf: ({ namespace }) => namespace ?? null },
     log: { info: (fields) => lines.push(fields) },
   });
@@ -235,7 +237,7 @@ test("the streams of a client share its rate, however many there are", async (t)
   const client = clients.enter(identity, false);
   let passed = 0;
   for (let stream = 0; stream < 100; stream += 1) {
-    void Promise.resolve(clients.paceRequest(client, { ends: null })).then(() => {
+    void Promise.resolve(clients.paceRequest(client, new Cancellation())).then(() => {
       passed += 1;
     });
   }
@@ -251,7 +253,8 @@ test("a client's byte rate limit lets small responses overtake a large one, but 
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { clients } = makeClients();
   const client = clients.enter(identityOf("streams", { bytesPerSecond: 1000 }), false);
-  const waits = (bytes: number) => clients.paceBytes(client, bytes, { ends: null }) !== undefined;
+  const waits = (bytes: number) =>
+    clients.paceBytes(client, bytes, new Cancellation()) !== undefined;
   assert.deepEqual([waits(1_000_000), waits(1000)], [false, true]);
   const small = Array.from({ length: 12 }, () => waits(100));
   assert.equal(small.indexOf(true), 11);
@@ -262,10 +265,10 @@ test("a stream that ends while it's throttled isn't charged to its client's rate
   const { clients, clock } = makeClients();
   const identity = identityOf("streams", { bytesPerSecond: 1000 });
   const client = clients.enter(identity, false);
-  const waits: Waits = { ends: null };
+  const waits = new Cancellation();
   await clients.paceBytes(client, 2000, waits);
   const waiting = clients.paceBytes(client, 1_000_000, waits);
-  for (const end of waits.ends ?? []) end();
+  waits.cancel();
   await waiting;
   clock.nowMs += 1000;
   t.mock.timers.tick(1000);

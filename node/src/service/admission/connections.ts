@@ -8,7 +8,7 @@
  */
 import type { Server, Socket } from "node:net";
 import type { Identity } from "../authorization.ts";
-import { clientKey } from "./clients.ts";
+import { clientKey } from "../context.ts";
 import { Groups } from "./groups.ts";
 
 /** The connection limit divided by this is reserved for unauthenticated connections. */

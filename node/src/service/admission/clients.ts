@@ -3,7 +3,6 @@
  * identity, however many tokens and connections it has. Clients without limits can use what is
  * free, but none can take the last request slots, so a flood can't lock others out.
  */
-import { setImmediate as nextTurn, setTimeout as wait } from "node:timers/promises";
 import {
   type ClientLimitName,
   type ClientLimits,
@@ -12,11 +11,15 @@ import {
   type LimitedClient,
   MEASURED_TENANTS_MAX,
 } from "@kvcluster/protocol";
-import { ApiError, type ApiErrorExtras, toApiError } from "../api-error.ts";
+import { fairShare } from "../../kv/index.ts";
+import type { Cancellation, Runtime } from "../../replica/index.ts";
+import { nextTurn, sleep } from "../../replica/index.ts";
+import { ApiError, type ApiErrorExtras, isUnknown } from "../api-error.ts";
 import type { Authorizer, Identity } from "../authorization.ts";
+import { clientKey } from "../context.ts";
+import { LineLimit } from "../limits/logging-rate.ts";
+import { Rate, WAIT_MS_MIN } from "../limits/rate.ts";
 import type { FairQueue, Lane } from "./fair-queue.ts";
-import { LineLimit } from "./logging-rate.ts";
-import { Rate, WAIT_MS_MIN, type Waits } from "./rate.ts";
 
 /** With this many clients in memory, those without requests and watches are evicted. */
 export const CLIENTS_MAX = 16_384;
@@ -27,11 +30,6 @@ const BURST_MS = 1000;
  * Otherwise, a lease could expire while a large watch event is being sent.
  */
 const SMALL_MESSAGE_BYTES = 128;
-/**
- * Requests that a client can have in flight for each free slot. One client alone gets four fifths
- * of all slots, two get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
- */
-const REQUESTS_PER_FREE_SLOT = 4;
 /**
  * Rejections per second for one client. Further ones are delayed, so a client that retries at once
  * can't keep the node busy with rejecting it.
@@ -94,8 +92,7 @@ export interface ClientsOptions {
   readonly requestsInFlightMax: number;
   readonly queue: FairQueue;
   readonly authorizer: Pick<Authorizer, "tenantOf">;
-  /** A monotonic clock. */
-  readonly nowMs: () => number;
+  readonly runtime: Runtime;
   readonly log: { info(fields: object, message: string): void };
 }
 
@@ -108,7 +105,6 @@ export class Clients {
   readonly #rejected = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
   /** The totals of each tenant, by prefix. They outlive the eviction of its clients. */
   #tenants = new Map<string, TenantActivity>();
-  #last: { readonly identity: Identity; readonly name: string } | null = null;
   #forgetAt = CLIENTS_MAX;
   #requests = 0;
   #delayedRejections = 0;
@@ -188,20 +184,20 @@ export class Clients {
   }
 
   /** Counts a request on an open stream. Returns a promise to await if over the rate limit. */
-  paceRequest(client: ClientUsage, waits: Waits): Promise<void> | undefined {
+  paceRequest(client: ClientUsage, call: Cancellation): Promise<void> | undefined {
     client.requestsServed += 1;
     this.#countTenant(client, "requests", 1);
-    return client.requestRate.take(1, waits);
+    return client.requestRate.take(1, call);
   }
 
   /** Counts a sent or received message. Returns a promise to await if over the rate limit. */
-  paceBytes(client: ClientUsage, bytes: number, waits: Waits): Promise<void> | undefined {
+  paceBytes(client: ClientUsage, bytes: number, call: Cancellation): Promise<void> | undefined {
     if (bytes <= SMALL_MESSAGE_BYTES) {
       this.count(client, bytes);
-      return client.smallMessageRate.take(bytes, waits);
+      return client.smallMessageRate.take(bytes, call);
     }
     client.bytesServed += bytes;
-    return client.byteRate.take(bytes, waits);
+    return client.byteRate.take(bytes, call);
   }
 
   /** Applies an identity's current limits to its open streams. */
@@ -257,7 +253,7 @@ export class Clients {
       client.leases.add(lease);
       return lease;
     } catch (error) {
-      if (toApiError(error, true).extras.outcome === "unknown") countLater(client, id);
+      if (isUnknown(error)) void countLater(client, id, this.#options.runtime);
       throw error;
     } finally {
       client.grants -= 1;
@@ -271,15 +267,15 @@ export class Clients {
 
   /** Drops ended leases, at most once a second: there can be thousands, and clients retry. */
   async #forgetLeases(client: ClientUsage, findEnded: FindEnded): Promise<void> {
-    if (this.#options.nowMs() - client.leasesCheckedMs < LEASES_CHECK_MS) return;
-    client.leasesCheckedMs = this.#options.nowMs();
+    if (this.#options.runtime.monotonicMs() - client.leasesCheckedMs < LEASES_CHECK_MS) return;
+    client.leasesCheckedMs = this.#options.runtime.monotonicMs();
     const leases = [...client.leases];
     for (let at = 0; at < leases.length; at += LEASES_PER_TURN) {
-      if (at > 0) await nextTurn();
+      if (at > 0) await nextTurn(this.#options.runtime);
       const ended = await findEnded(leases.slice(at, at + LEASES_PER_TURN));
       for (const lease of ended) client.leases.delete(lease);
     }
-    client.leasesCheckedMs = this.#options.nowMs();
+    client.leasesCheckedMs = this.#options.runtime.monotonicMs();
     client.leasesCheckedFrom = Math.max(LEASES_CHECKED_MIN, 2 * client.leases.size);
   }
 
@@ -302,7 +298,7 @@ export class Clients {
   #checkShare(client: ClientUsage): void {
     const { identity, requests } = client;
     const { requestsInFlightMax } = this.#options;
-    if (requests < REQUESTS_PER_FREE_SLOT * (requestsInFlightMax - this.#requests)) return;
+    if (requests < fairShare(requestsInFlightMax - this.#requests)) return;
     this.#countTenant(client, "rejections", 1);
     const all = identity.namespace === undefined ? ` of ${this.#requests}` : "";
     const own = `this client has ${requests}${all} requests in flight`;
@@ -315,7 +311,7 @@ export class Clients {
     client.rejected += 1;
     this.#countTenant(client, "rejections", 1);
     const { subject, issuer } = client.identity;
-    const suppressed = this.#lines.admit(this.#options.nowMs());
+    const suppressed = this.#lines.admit(this.#options.runtime.monotonicMs());
     if (suppressed !== null) {
       const about = { limit: name, subject, issuer, suppressed };
       this.#options.log.info(about, "a client has reached its limit");
@@ -329,13 +325,13 @@ export class Clients {
 
   /** Returns a delay, of up to a second, for the error response to an often-rejected client. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
-    const nowMs = this.#options.nowMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     const endMs = Math.max(client.rejectionsEndMs, nowMs) + 1000 / REJECTIONS_PER_SECOND;
     client.rejectionsEndMs = Math.min(endMs, nowMs + 2 * BURST_MS);
     const waitMs = client.rejectionsEndMs - BURST_MS - nowMs;
     if (waitMs < WAIT_MS_MIN || this.#delayedRejections >= DELAYED_REJECTIONS_MAX) return {};
     this.#delayedRejections += 1;
-    const delay = wait(waitMs).then(() => {
+    const delay = sleep(this.#options.runtime, waitMs).then(() => {
       this.#delayedRejections -= 1;
       return waitMs;
     });
@@ -344,9 +340,7 @@ export class Clients {
 
   #find(identity: Identity): ClientUsage {
     const { limits = noLimits } = identity;
-    // Cache the client's key: building and hashing it costs more than the rest of `enter`.
-    if (this.#last?.identity !== identity) this.#last = { identity, name: clientKey(identity) };
-    const { name } = this.#last;
+    const name = clientKey(identity);
     const client = this.#known.get(name) ?? this.#add(name, identity);
     if (client.limits !== limits) setLimits(client, limits);
     if (client.latest?.identity !== identity) {
@@ -357,8 +351,8 @@ export class Clients {
 
   #add(name: string, identity: Identity): ClientUsage {
     if (this.#known.size >= this.#forgetAt) this.#forget();
-    const { nowMs, queue } = this.#options;
-    const rate = (): Rate => new Rate(BURST_MS, nowMs);
+    const { runtime, queue } = this.#options;
+    const rate = (): Rate => new Rate(runtime, BURST_MS);
     const client = {
       ...{ identity, limits: noLimits, requests: 0, calls: 0, watches: 0 },
       ...{ leases: new Set<bigint>(), grants: 0 },
@@ -388,12 +382,11 @@ export class Clients {
 }
 
 /** Counts a lease grant of unknown outcome against its client's lease limit until it's known. */
-function countLater(client: ClientUsage, lease: bigint): void {
+async function countLater(client: ClientUsage, lease: bigint, runtime: Runtime): Promise<void> {
   client.grants += 1;
-  setTimeout(() => {
-    client.grants -= 1;
-    client.leases.add(lease);
-  }, LEASES_CHECK_MS).unref();
+  await sleep(runtime, LEASES_CHECK_MS, "background");
+  client.grants -= 1;
+  client.leases.add(lease);
 }
 
 function setLimits(client: ClientUsage, limits: ClientLimits): void {
@@ -411,12 +404,6 @@ function describe(client: ClientUsage): LimitedClient {
     issuer: identity.issuer.slice(0, NAME_CHARS_MAX),
     ...{ limits, requests, watches, leases: leases.size, requestsServed, bytesServed, rejected },
   };
-}
-
-/** Returns a client's unique key. A length prefix prevents collisions between issuers. */
-export function clientKey({ issuer, subject, namespace }: Identity): string {
-  const name = `${issuer.length} ${issuer}${subject}`;
-  return namespace === undefined ? name : `in ${namespace.length} ${namespace}${name}`;
 }
 
 const limitWords: Readonly<Record<ClientLimitName, string>> = {

@@ -1,11 +1,12 @@
 /**
- * Idempotent writes: a request with an idempotency key takes effect once, however often it's
+ * Proposes clients' commands, within the quotas and the client's share of the queues.
+ *
+ * A request with an idempotency key takes effect once, however often it's
  * retried. The replicated state stores the result of the first attempt, like the client sessions of
  * the Raft dissertation (§6.3). Keys are scoped to the client's identity, so a client can't find
  * out which keys others use.
  */
 import { hash } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   allComparisons,
   allOperations,
@@ -18,15 +19,16 @@ import {
   isRetryableCommand,
   readsRange,
 } from "../../kv/index.ts";
-import type { ReplicaPort } from "../../replica/index.ts";
-import { ApiError, codeOf, toApiError } from "../api-error.ts";
+import { codeOf } from "../../replica/index.ts";
+import { ApiError, isUnknown } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import type { Caller, IdempotentRequest } from "../gate.ts";
-import { ClientWindows } from "../limits/client-windows.ts";
-import { clientKey } from "../limits/clients.ts";
-import type { Hold, Proposal, Quotas } from "../limits/quotas.ts";
+import type { IdempotentRequest } from "../context.ts";
+import { clientKey } from "../context.ts";
+import { Limiter } from "../limits/limiter.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
+import type { ClientPort } from "../replica/client-port.ts";
 import type { Sealer } from "../sealer.ts";
+import type { Hold, Proposal, Quotas } from "./quotas.ts";
 
 /** The result of a command. `isRepeated`: it's the stored result of an earlier attempt. */
 export interface Proposed {
@@ -44,7 +46,6 @@ const PROPOSAL_OVERHEAD_BYTES = 2048;
 
 /** Maximum range writes in flight per client. Applying one blocks all other writes. */
 export const RANGE_WRITES_MAX = 4;
-const WAITING_RANGE_WRITES_MAX = 20_000;
 
 function scansRange(command: Command): boolean {
   if (command.type !== "transaction") return command.type === "deleteRange";
@@ -67,7 +68,7 @@ function weightOf(command: Command): number {
   return Math.max(bytes, allOperations(command).length * OPERATION_BYTES);
 }
 
-export interface WriterOptions {
+export interface ProposerOptions {
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
   readonly quotas: Quotas;
@@ -94,29 +95,25 @@ function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
   return id;
 }
 
-/** Proposes clients' commands, with quotas, idempotency keys and a share of the queues. */
-export class IdempotentWriter {
-  readonly #sealer: Sealer;
-  readonly #tasks: TaskQueue;
-  readonly #quotas: Quotas;
-  readonly #windows: ClientWindows;
-  readonly #rangeWindows = new ClientWindows({
+export class Proposer {
+  readonly #options: ProposerOptions;
+  readonly #writes: Limiter;
+  readonly #rangeWrites = new Limiter({
     name: "writes to ranges",
-    windowSize: RANGE_WRITES_MAX,
-    overheadSize: 0,
-    waitingSizeMax: WAITING_RANGE_WRITES_MAX,
+    perClient: RANGE_WRITES_MAX,
+    waitingMax: 20_000,
+    proposes: true,
   });
 
-  constructor({ sealer, tasks, quotas, queueBytes }: WriterOptions) {
-    this.#windows = new ClientWindows({
+  constructor(options: ProposerOptions) {
+    this.#options = options;
+    this.#writes = new Limiter({
       name: "writes",
-      windowSize: queueBytes / QUEUE_PARTS,
-      overheadSize: PROPOSAL_OVERHEAD_BYTES,
-      waitingSizeMax: queueBytes,
+      perClient: options.queueBytes / QUEUE_PARTS,
+      overhead: PROPOSAL_OVERHEAD_BYTES,
+      waitingMax: options.queueBytes,
+      proposes: true,
     });
-    this.#sealer = sealer;
-    this.#tasks = tasks;
-    this.#quotas = quotas;
   }
 
   /**
@@ -124,36 +121,27 @@ export class IdempotentWriter {
    * @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, OVERLOADED, DEADLINE_EXCEEDED, or
    * ReplicaError
    */
-  propose(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
-    return this.#quotas.isEmpty
-      ? this.#propose(replica, caller, command)
-      : this.#proposeWithinQuotas(replica, caller, command);
+  propose(port: ClientPort, command: Proposal): Promise<Proposed> {
+    return this.#options.quotas.isEmpty
+      ? this.#propose(port, command)
+      : this.#proposeWithinQuotas(port, command);
   }
 
-  async #proposeWithinQuotas(
-    replica: ReplicaPort,
-    caller: Caller,
-    command: Proposal,
-  ): Promise<Proposed> {
-    const endsAtMs = performance.now() + caller.deadlineMs;
-    const timed = (): Caller => ({
-      ...caller,
-      deadlineMs: Math.max(1, endsAtMs - performance.now()),
-    });
+  async #proposeWithinQuotas(port: ClientPort, command: Proposal): Promise<Proposed> {
     for (let attempts = 1; ; attempts += 1) {
       let hold: Hold;
       try {
-        hold = await this.#quotas.hold(replica, command, timed());
+        hold = await this.#options.quotas.hold(port, command);
       } catch (error) {
         if (codeOf(error) !== "QUOTA_EXCEEDED") throw error;
-        const result = await this.reject(replica, timed(), "QUOTA_EXCEEDED");
+        const result = await this.reject(port, "QUOTA_EXCEEDED");
         if (result === null) throw error;
         return { result, isRepeated: true };
       }
       const { growthMax, release } = hold;
       const limited = growthMax === undefined ? command : { ...command, growthMax };
-      const proposed = await this.#propose(replica, timed(), limited).catch((error: unknown) => {
-        release(toApiError(error, true).extras.outcome === "unknown" ? "unknown" : "rejected");
+      const proposed = await this.#propose(port, limited).catch((error: unknown) => {
+        release(isUnknown(error) ? "unknown" : "rejected");
         throw error;
       });
       const { result, isRepeated } = proposed;
@@ -161,51 +149,47 @@ export class IdempotentWriter {
       // Retry after a conflict with another write. A transaction's caller does its own retries.
       const isOutdated = result.type === "failed" && result.code === "CONFLICT" && !isRepeated;
       if (!isOutdated || growthMax === undefined || command.type === "transaction") return proposed;
-      if (attempts >= ATTEMPTS_MAX || performance.now() >= endsAtMs) return proposed;
+      if (attempts >= ATTEMPTS_MAX || port.context.deadline.hasPassed) return proposed;
     }
   }
 
-  #propose(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
-    if (!scansRange(command)) return this.#enqueue(replica, caller, command);
-    const { shards } = replica;
-    return this.#rangeWindows.run({ ...caller, shards, size: 1 }, async (deadlineMs) => {
-      const startedMs = performance.now();
-      const proposed = await this.#enqueue(replica, { ...caller, deadlineMs }, command);
+  #propose(port: ClientPort, command: Command): Promise<Proposed> {
+    if (!scansRange(command)) return this.#enqueue(port, command);
+    const { identity, deadline } = port.context;
+    return this.#rangeWrites.run({ identity, deadline, shards: port.shards }, async () => {
+      const { leftMs } = deadline;
+      const proposed = await this.#enqueue(port, command);
       const { result } = proposed;
       // Delay a RANGE_TOO_LARGE error, so that the client can't repeat the costly scan nonstop.
       if (result.type === "failed" && result.code === "RANGE_TOO_LARGE") {
-        const tookMs = performance.now() - startedMs;
-        await sleep(Math.max(0, Math.min(RANGE_WRITES_MAX * tookMs, (deadlineMs - tookMs) / 2)));
+        const tookMs = leftMs - deadline.leftMs;
+        await deadline.detached(deadline.leftMs / 2).sleep(RANGE_WRITES_MAX * tookMs);
       }
       return proposed;
     });
   }
 
-  #enqueue(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
-    const { identity, deadlineMs } = caller;
-    const use = { identity, shards: replica.shards, size: weightOf(command), deadlineMs };
-    return this.#windows.run(use, (leftMs) =>
-      this.#proposeNow(replica, { ...caller, deadlineMs: leftMs }, command),
-    );
+  #enqueue(port: ClientPort, command: Command): Promise<Proposed> {
+    const { identity, deadline } = port.context;
+    const use = { identity, deadline, shards: port.shards, size: weightOf(command) };
+    return this.#writes.run(use, () => this.#proposeNow(port, command));
   }
 
-  async #proposeNow(
-    replica: ReplicaPort,
-    { identity, idempotency, deadlineMs }: Caller,
-    command: Command,
-  ): Promise<Proposed> {
+  async #proposeNow(port: ClientPort, command: Command): Promise<Proposed> {
+    const { identity, idempotency } = port.context;
     if (idempotency === undefined) {
-      return { result: await replica.propose(command, deadlineMs), isRepeated: false };
+      return { result: await port.propose(command), isRepeated: false };
     }
     if (!isRetryableCommand(command))
       throw new Error(`${command.type} can't have an idempotency key`);
-    const fingerprint = this.#sealer.fingerprint(idempotency.parameters, idempotency.body);
+    const fingerprint = this.#options.sealer.fingerprint(idempotency.parameters, idempotency.body);
     const mark = { id: idOf(identity, idempotency), fingerprint };
-    const result = await replica.propose({ type: "idempotent", mark, command }, deadlineMs);
+    const result = await port.propose({ type: "idempotent", mark, command });
     if (result.type !== "repeated") return { result, isRepeated: false };
-    const record = await replica.idempotencyRecord(result.record);
+    const record = await port.idempotencyRecord(result.record);
     // Queue the comparison with the original request: thousands of retries may hash at once.
-    const first = record && (await this.#tasks.run(() => this.#resultOf(record, idempotency)));
+    const first =
+      record && (await this.#options.tasks.run(() => this.#resultOf(record, idempotency)));
     if (first) return { result: first, isRepeated: true };
     const why = "a request with this idempotency key was executed, but its result has expired";
     throw new ApiError("OUTCOME_UNKNOWN", why, { outcome: "unknown" });
@@ -217,13 +201,9 @@ export class IdempotentWriter {
    * @returns the result of an earlier attempt; null if there was none
    * @throws ApiError IDEMPOTENCY_KEY_REUSED, or ReplicaError
    */
-  async reject(
-    replica: ReplicaPort,
-    caller: Caller,
-    code: CommandFailure,
-  ): Promise<CommandResult | null> {
-    if (caller.idempotency === undefined) return null;
-    const { result, isRepeated } = await this.propose(replica, caller, { type: "reject", code });
+  async reject(port: ClientPort, code: CommandFailure): Promise<CommandResult | null> {
+    if (port.context.idempotency === undefined) return null;
+    const { result, isRepeated } = await this.propose(port, { type: "reject", code });
     return isRepeated ? result : null;
   }
 
@@ -232,7 +212,7 @@ export class IdempotentWriter {
     record: IdempotencyRecord,
     { parameters, body }: IdempotentRequest,
   ): CommandResult | null {
-    const isSame = this.#sealer.isFingerprintOf(record.fingerprint, parameters, body);
+    const isSame = this.#options.sealer.isFingerprintOf(record.fingerprint, parameters, body);
     if (isSame === null) return null;
     if (isSame) return record.result;
     throw new ApiError(

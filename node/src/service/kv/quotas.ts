@@ -20,9 +20,9 @@ import {
   type PutOperation,
   valueBytes,
 } from "../../kv/index.ts";
-import type { ReplicaPort } from "../../replica/index.ts";
-import { ApiError, codeOf } from "../api-error.ts";
-import type { Caller } from "../gate.ts";
+import { codeOf } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { ClientPort } from "../replica/client-port.ts";
 import type { StoreUsage } from "./store-usage.ts";
 
 interface Amount {
@@ -64,7 +64,7 @@ export type Proposal = Command & {
   readonly expectedDeletes?: readonly DeleteOperation[];
 };
 
-type Reader = Pick<ReplicaPort, "getMany" | "shards">;
+type Reader = Pick<ClientPort, "context" | "getMany" | "shards">;
 type Operation = PutOperation | DeleteOperation;
 
 /** Cached quota usage is trusted only if the free quota is this many times the write's size. */
@@ -153,12 +153,7 @@ export class Quotas {
    * Reserves quota for the data that a command stores.
    * @throws ApiError QUOTA_EXCEEDED, OVERLOADED, or ReplicaError
    */
-  async hold(
-    reader: Reader,
-    command: Proposal,
-    caller: Pick<Caller, "identity" | "deadlineMs">,
-  ): Promise<Hold> {
-    const endsAtMs = performance.now() + caller.deadlineMs;
+  async hold(reader: Reader, command: Proposal): Promise<Hold> {
     const stored = this.#storedBy(operationsOf(command));
     if (stored.every((need) => this.#fits(need, STALE_MARGIN))) return this.#reserve(stored);
     const rules = stored.map(({ rule }) => rule);
@@ -180,10 +175,10 @@ export class Quotas {
           const { ended, seen } = short.rule;
           const isCertain = ended.keys === seen.keys && ended.bytes === seen.bytes;
           if (isCertain || refreshes >= REFRESHES_MAX)
-            throw this.#exceeded(short, caller.identity?.namespace);
+            throw this.#exceeded(short, reader.context.identity?.namespace);
         }
       } else if (isCurrent) return this.#reserve(stored);
-      await this.#refresh(rules, reader, Math.max(1, endsAtMs - performance.now()));
+      await this.#refresh(rules, reader);
     }
   }
 
@@ -219,11 +214,12 @@ export class Quotas {
   }
 
   /** Refreshes the usage, which releases the reservations of the writes that have ended. */
-  async #refresh(rules: readonly Rule[], { shards }: Reader, deadlineMs: number): Promise<void> {
+  async #refresh(rules: readonly Rule[], { shards, context }: Reader): Promise<void> {
+    const { deadline } = context;
     const before = rules.map((rule) => ({ rule, ended: rule.ended, unknown: rule.unknown }));
     const flushes = rules.some(({ unknown, flushed }) => unknown > flushed);
     const prefixes = rules.map(({ prefix }) => prefix);
-    await this.#store.refresh({ prefixes, flushes, shards, deadlineMs }).catch((error: unknown) => {
+    await this.#store.refresh({ prefixes, flushes, shards, deadline }).catch((error: unknown) => {
       // If the usage refresh has an unknown outcome, report OVERLOADED: nothing was written.
       if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
       throw new ApiError("OVERLOADED", "earlier writes under the same quota are still unfinished");

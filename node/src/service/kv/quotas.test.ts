@@ -3,10 +3,11 @@ import { test } from "node:test";
 import { bytes } from "../../../testing/mvcc/state.ts";
 import { type Command, type KvRecord, toRevision } from "../../kv/index.ts";
 import type { PrefixUsage } from "../../replica/index.ts";
+import { deadlineIn } from "../../runtime/index.ts";
 import { ApiError } from "../api-error.ts";
 import { type Proposal, Quotas } from "./quotas.ts";
 
-const caller = { identity: null, deadlineMs: 1000 };
+const context = { identity: null, deadline: deadlineIn(1000) };
 
 function put(key: string, value: string) {
   return { type: "put", key: bytes(key), value: bytes(value) } as const;
@@ -38,7 +39,7 @@ function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage
       revision: 1,
     }),
   };
-  const hold = (command: Proposal) => quotas.hold(reader, command, caller);
+  const hold = (command: Proposal) => quotas.hold({ ...reader, context, shards: 0 }, command);
   return { quotas, hold, meter };
 }
 
@@ -119,7 +120,7 @@ test("the quota check for a batch reads from each shard only once, even if the k
     return { records: keys.slice(0, end < 0 ? undefined : end).map(recordOf), revision: 1 };
   };
   const operations = Array.from({ length: 100 }, (_, at) => put(`${at % 2}/${at}`, ""));
-  await quotas.hold({ getMany }, { type: "batch", operations }, caller);
+  await quotas.hold({ getMany, context, shards: 0 }, { type: "batch", operations });
   assert.equal(reads, 2);
 });
 

@@ -1,0 +1,2 @@
+/** The real clocks, timers and randomness. */
+export { createRealRuntime, deadlineIn, realRuntime } from "./real-runtime.ts";

@@ -1,0 +1,7 @@
+import { type Cancellation, Deadline } from "../../src/replica/index.ts";
+import { realRuntime } from "../../src/runtime/index.ts";
+
+/** Returns a deadline at a fixed time, for a test that passes the current time to each call. */
+export function deadlineAt(endsAtMs: number, cancellation?: Cancellation): Deadline {
+  return new Deadline(realRuntime, endsAtMs, { startedAtMs: 0, cancellation });
+}
