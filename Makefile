@@ -9,9 +9,10 @@ MAKEFLAGS += --no-print-directory
 BIN := $(CURDIR)/node_modules/.bin
 # The installer runs on the machine's own Node, to find out whether that one is new enough.
 SYSTEM_PATH := $(subst $(BIN):,,$(PATH))
-export PATH := $(BIN):$(SYSTEM_PATH)
+# The lab has etcd, etcdctl and kube-apiserver, for machines without their own.
+export PATH := $(BIN):$(SYSTEM_PATH):$(or $(LAB_HOME),/var/lib/kvlab)/bin
 
-.PHONY: help install run build check format generate test test-integration e2e test-long bench fixtures images release docs clean
+.PHONY: help install run build check format generate test test-integration e2e test-long lab bench fixtures images release docs clean
 
 help:
 	@awk -F ':.*## ' '/^##@ / { print substr($$0, 5) } \
@@ -55,11 +56,14 @@ test: install ## Unit tests, simulations and a smoke test with three nodes
 test-integration: install ## Real processes (crashes, disks, TLS, etcdctl, the console), and the simulated operator
 	@exec node scripts/test.ts --tier test-integration $(SUITE)
 
-e2e: install ## The operator and a store on Kubernetes (kind, or see tests/kubernetes/e2e/README.md)
+e2e: install ## The operator and a store on Kubernetes (kind or the lab: tests/kubernetes/e2e/README.md)
 	@exec node scripts/test.ts --tier e2e $(SUITE)
 
 test-long: install ## Everything, with every case and a new seed (hours; SUITE, SEED, MINUTES)
 	@exec node scripts/test.ts --tier test-long $(SUITE)
+
+lab: ## Install Kubernetes and etcd for tests and benchmarks (root; LAB_HOME, LAB_CACHE)
+	@tests/kubernetes/lab/lab install
 
 bench: build ## Measure against etcd on this machine (ONLY=all or failover,million; QUICK=1, WRITE=1)
 	@exec node bench/main.ts $(if $(ONLY),--only $(ONLY)) $(if $(QUICK),--quick) \

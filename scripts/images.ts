@@ -16,7 +16,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type ImageName, makeContext } from "./images/context.ts";
-import { requireLab } from "./lab.ts";
+import { LAB_COMMAND } from "./lab.ts";
 
 const root = join(import.meta.dirname, "..");
 const { env } = process;
@@ -62,7 +62,7 @@ function build(tool: string, image: { tag: string; context: string; platform: st
     context,
   ];
   const [program, given] =
-    tool === "lab" ? [requireLab(), ["image", tag, context, file]] : [tool, engineArguments];
+    tool === "lab" ? [LAB_COMMAND, ["image", tag, context, file]] : [tool, engineArguments];
   run(program, given);
 }
 

@@ -38,13 +38,17 @@ function whyNoBrowser(): string | null {
   return `there is no ${browserProgram}: install chromium, or set CHROMIUM to the path of one`;
 }
 
+const LAB_PROGRAMS: readonly string[] = ["etcd", "etcdctl", "kube-apiserver"];
+
 function needs(...programs: readonly string[]): () => string | null {
   return () => {
     const directories = (process.env["PATH"] ?? "").split(delimiter);
     const missing = programs.filter(
       (name) => !directories.some((at) => existsSync(join(at, name))),
     );
-    return missing.length === 0 ? null : `${missing.join(", ")} not found in PATH`;
+    const fromLab = missing.filter((name) => LAB_PROGRAMS.includes(name));
+    const advice = fromLab.length === 0 ? "" : `: make lab installs ${fromLab.join(", ")}`;
+    return missing.length === 0 ? null : `${missing.join(", ")} not found in PATH${advice}`;
   };
 }
 

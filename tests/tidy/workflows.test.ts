@@ -5,7 +5,7 @@ import { parse } from "yaml";
 import { suites } from "../../scripts/suites.ts";
 import { readText } from "./source-files.test-kit.ts";
 
-/** The suites that the nightly run skips, because GitHub's runners lack the lab or disk space. */
+/** The suites that the nightly run skips, because they need the lab or more disk space. */
 const LEFT_OUT = ["e2e-full", "large-store"];
 
 test("the nightly workflow runs every suite", () => {

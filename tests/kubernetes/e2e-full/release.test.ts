@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, globSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { requireLab } from "../../../scripts/lab.ts";
+import { LAB_COMMAND } from "../../../scripts/lab.ts";
 import { HOST_PLATFORM } from "../../../scripts/node-runtime.js";
 import { DownloadedRelease } from "../../integration/release/downloaded.test-kit.ts";
 import { makeDirectory } from "../../temporary-directory.test-kit.ts";
@@ -36,7 +36,7 @@ const stage = setStage("release", {
     release = await DownloadedRelease.make(directory, ...variables);
     const archives = globSync("image-*.tar", { cwd: directory });
     assert.equal(archives.length, 2);
-    await mustRun(requireLab(), ["load", ...archives], { cwd: directory, timeoutMs: 600_000 });
+    await mustRun(LAB_COMMAND, ["load", ...archives], { cwd: directory, timeoutMs: 600_000 });
     // The lab would import its copies again whenever a later test starts a machine.
     for (const name of archives) rmSync(join(labHome(), "run/loaded", name));
     release.env["KUBECONFIG"] = join(directory, "kubeconfig");

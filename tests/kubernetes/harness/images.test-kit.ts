@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { requireLab } from "../../../scripts/lab.ts";
+import { LAB_COMMAND } from "../../../scripts/lab.ts";
 import { findEngine, loadIntoKind } from "./kind.test-kit.ts";
 import { type Kube, mustRun } from "./kube.test-kit.ts";
 import { chooseProvider } from "./provider.test-kit.ts";
@@ -52,7 +52,8 @@ export async function provideImagesOf(tree: string, tag: string): Promise<Omit<I
   const provider = chooseProvider();
   if (provider === "external") throw new Error("other releases' images need the lab or kind");
   const TOOL = provider === "lab" ? "lab" : findEngine();
-  const lab = provider === "lab" ? { LAB: requireLab() } : {};
+  // Release 0.1.0 has no lab of its own, and finds this one through LAB.
+  const lab = provider === "lab" ? { LAB: LAB_COMMAND } : {};
   const defaults = { REGISTRY: "", ARCH: "", IMAGES: "", CONTEXTS: "" };
   const env = { ...process.env, ...defaults, ...lab, TOOL, TAG: tag };
   await mustRun(process.execPath, ["scripts/images.ts"], { cwd: tree, env, timeoutMs: BUILD_MS });

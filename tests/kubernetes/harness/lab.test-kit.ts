@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { requireLab } from "../../../scripts/lab.ts";
+import { LAB_COMMAND } from "../../../scripts/lab.ts";
 import { ADMISSION_PLUGIN, hasAdmissionPlugin } from "./admission.test-kit.ts";
 import { mustRun, run } from "./kube.test-kit.ts";
 
 /** A cold `lab install` builds Kubernetes from source on two cores. */
-const INSTALL_MS = 60 * 60_000;
+const INSTALL_MS = 120 * 60_000;
 const UP_MS = 10 * 60_000;
 const FAULT_MS = 3 * 60_000;
 const KUBELET_POLL_MS = 500;
@@ -28,14 +28,14 @@ function kubeconfig(): string {
 
 /** Installs and starts the lab unless it runs as the tests need it. Sets KUBECONFIG and PATH. */
 export async function reachLab(): Promise<void> {
-  const lab = requireLab();
   process.env["KUBECONFIG"] = kubeconfig();
   process.env["PATH"] = `${join(labHome(), "bin")}:${process.env["PATH"]}`;
   if ((await isLabWhole()) && (await hasAdmissionPlugin())) return;
-  if (!existsSync(labHome())) console.log("Installing the lab");
+  if (!existsSync(join(labHome(), "bin/kubectl")))
+    console.log("Installing the lab. Without LAB_CACHE, that takes about half an hour");
   // Does nothing if the lab is installed, and waits if another process is installing it.
-  await mustRun(lab, ["install"], { timeoutMs: INSTALL_MS });
-  await bringUpLab(lab);
+  await mustRun(LAB_COMMAND, ["install"], { timeoutMs: INSTALL_MS });
+  await bringUpLab();
 }
 
 /** Reports whether all lab processes run. A reboot or an aborted run may leave only the files. */
@@ -47,31 +47,31 @@ async function isLabWhole(): Promise<boolean> {
   return (await run("kubectl", [...wait, ...nodes])).code === 0;
 }
 
-export async function bringUpLab(command: string): Promise<void> {
-  await mustRun(command, ["down"], { timeoutMs: FAULT_MS });
+export async function bringUpLab(): Promise<void> {
+  await mustRun(LAB_COMMAND, ["down"], { timeoutMs: FAULT_MS });
   // Unsets KUBECONFIG, or the CSI provisioner would connect to the cluster that it names.
   const variables = ["-u", "KUBECONFIG", `LAB_ADMISSION=${ADMISSION_PLUGIN}`];
-  const up = [...variables, command, "up", "--nodes", `${NODES}`];
+  const up = [...variables, LAB_COMMAND, "up", "--nodes", `${NODES}`];
   let isStarting = true;
   const started = mustRun("env", up, { timeoutMs: UP_MS }).finally(() => {
     isStarting = false;
   });
-  await Promise.all([started, restartFailedKubelets(command, () => isStarting)]);
+  await Promise.all([started, restartFailedKubelets(() => isStarting)]);
 }
 
 /**
  * Restarts each machine whose kubelet has exited, once, as its init system would. The machines
  * share a file system, so kubelets that start together can race for the device plugins' socket.
  */
-async function restartFailedKubelets(command: string, isStarting: () => boolean): Promise<void> {
+async function restartFailedKubelets(isStarting: () => boolean): Promise<void> {
   const candidates = new Set(Array.from({ length: NODES }, (_, index) => `${index}`));
   while (isStarting()) {
     await setTimeout(KUBELET_POLL_MS);
     for (const index of [...candidates].filter(hasKubeletExited)) {
       candidates.delete(index);
       console.log(`Restarting node-${index}, whose kubelet exited`);
-      await mustRun(command, ["kill-node", index], { timeoutMs: FAULT_MS });
-      await mustRun(command, ["start-node", index], { timeoutMs: FAULT_MS });
+      await mustRun(LAB_COMMAND, ["kill-node", index], { timeoutMs: FAULT_MS });
+      await mustRun(LAB_COMMAND, ["start-node", index], { timeoutMs: FAULT_MS });
     }
   }
 }
@@ -87,7 +87,7 @@ function hasKubeletExited(index: string): boolean {
 
 /** Fetches the Go module of the lab's prometheus-operator. @returns the directory of its CRDs */
 export async function fetchPrometheusDefinitions(): Promise<string> {
-  const cwd = join(dirname(requireLab()), "tools/prometheus-operator");
+  const cwd = join(dirname(LAB_COMMAND), "tools/prometheus-operator");
   const download = ["mod", "download", "-json", PROMETHEUS_OPERATOR];
   const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/local/go/bin` };
   const { Dir } = JSON.parse(await mustRun("go", download, { cwd, env, timeoutMs: UP_MS }));
@@ -133,5 +133,5 @@ export async function undoAll(): Promise<void> {
 
 async function labMust(args: readonly string[], timeoutMs: number): Promise<void> {
   assert.equal(process.env["KUBECONFIG"], kubeconfig(), `\`lab ${args[0]}\` needs the lab`);
-  await mustRun(requireLab(), args, { timeoutMs });
+  await mustRun(LAB_COMMAND, args, { timeoutMs });
 }

@@ -4,8 +4,8 @@
  * The tests delete namespaces and CRDs, so they never use the caller's KUBECONFIG or current
  * context. A cluster that they didn't create has to be named in E2E_KUBECONFIG.
  */
+import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";
-import { findLab } from "../../../scripts/lab.ts";
 import { ADMISSION_PLUGIN, hasAdmissionPlugin } from "./admission.test-kit.ts";
 import { reachKind } from "./kind.test-kit.ts";
 import { mustRun } from "./kube.test-kit.ts";
@@ -26,7 +26,8 @@ export function chooseProvider(): Provider {
   if (E2E_KUBECONFIG) return "external";
   if (E2E_PROVIDER === "lab" || E2E_PROVIDER === "kind") return E2E_PROVIDER;
   if (E2E_PROVIDER) throw new Error(`E2E_PROVIDER must be lab or kind, not ${E2E_PROVIDER}`);
-  return findLab() === null ? "kind" : "lab";
+  const canRunLab = process.platform === "linux" && process.getuid?.() === 0;
+  return canRunLab && spawnSync("kind", ["version"]).error ? "lab" : "kind";
 }
 
 /** Points kubectl and helm at the cluster, for this process and its children. */

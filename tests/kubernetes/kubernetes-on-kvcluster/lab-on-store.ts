@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { LAB_COMMAND } from "../../../scripts/lab.ts";
 import { TestCluster } from "../../integration/harness/cluster.test-kit.ts";
 import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 import { labHome } from "../harness/lab.test-kit.ts";
@@ -56,8 +57,8 @@ export async function createStore(): Promise<Store> {
 }
 
 /** Makes this process's lab run without etcd, and passes these flags to its API server. */
-export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
-  useLabWith(lab, {
+export function useLabOn(etcdFlags: readonly string[]): void {
+  useLabWith({
     // Replace etcd with an idle process. Teardown finds it by the directory in its arguments.
     etcd: `exec tail -f ${home}/run/nodes`,
     etcdctl: "exit 0",
@@ -67,12 +68,12 @@ export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
 }
 
 /** Makes the local test Kubernetes (the lab) run these scripts in place of its programs. */
-export function useLabWith(lab: string, scripts: Readonly<Record<string, string>>): void {
+export function useLabWith(scripts: Readonly<Record<string, string>>): void {
   const installed = labHome();
-  assert.ok(existsSync(join(installed, "bin")), `no lab in ${installed}: run "lab install"`);
+  assert.ok(existsSync(join(installed, "bin")), `no lab in ${installed}: run "make lab"`);
   assert.ok(!existsSync("/sys/class/net/kvlab0"), 'the lab is up: run "lab down"');
-  Object.assign(process.env, { LAB: lab, LAB_HOME: home, E2E_PROVIDER: "lab", E2E_KUBECONFIG: "" });
-  takeLabDown(lab);
+  Object.assign(process.env, { LAB_HOME: home, E2E_PROVIDER: "lab", E2E_KUBECONFIG: "" });
+  takeLabDown();
   rmSync(home, { recursive: true, force: true });
   mkdirSync(join(home, "bin"), { recursive: true });
   const link = (name: string): void => symlinkSync(join(installed, name), join(home, name));
@@ -83,10 +84,10 @@ export function useLabWith(lab: string, scripts: Readonly<Record<string, string>
     rmSync(join(home, "bin", name));
     writeFileSync(join(home, "bin", name), text, { mode: 0o755 });
   }
-  process.once("exit", () => takeLabDown(lab));
+  process.once("exit", takeLabDown);
 }
 
 /** Makes sure that the local test cluster is shut down, however this process exits. */
-export function takeLabDown(lab: string): void {
-  spawnSync(lab, ["down"], { stdio: "inherit" });
+export function takeLabDown(): void {
+  spawnSync(LAB_COMMAND, ["down"], { stdio: "inherit" });
 }

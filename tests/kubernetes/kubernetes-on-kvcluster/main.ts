@@ -8,7 +8,6 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { requireLab } from "../../../scripts/lab.ts";
 import { eventually, forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
 import { bringUpLab } from "../harness/lab.test-kit.ts";
 import { Stage } from "../harness/stage.test-kit.ts";
@@ -132,11 +131,10 @@ async function runTests(names: readonly string[]): Promise<void> {
   assert.deepEqual(await once(run, "exit"), [0, null], "end-to-end tests");
 }
 
-const lab = requireLab();
 try {
   await store.form();
-  useLabOn(lab, etcdFlags());
-  await bringUpLab(lab);
+  useLabOn(etcdFlags());
+  await bringUpLab();
   const stage = await Stage.open("on-kvcluster");
   try {
     await play(stage);

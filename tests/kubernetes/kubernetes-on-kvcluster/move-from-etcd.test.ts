@@ -4,7 +4,6 @@ import { readFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { requireLab } from "../../../scripts/lab.ts";
 import { startKv } from "../../integration/etcd/copy.test-kit.ts";
 import { eventually } from "../../integration/harness/polling.test-kit.ts";
 import { Kube, mustRun } from "../harness/kube.test-kit.ts";
@@ -90,13 +89,12 @@ async function deploy(kube: Kube, name: string): Promise<void> {
 }
 
 test("Kubernetes moves from etcd with one restart of its API server", async (t) => {
-  const lab = requireLab();
-  takeLabDown(lab);
+  takeLabDown();
   const { store, caFile, etcdFlags } = await createStore();
   t.after(() => store.destroy());
   await store.form();
-  useLabWith(lab, {});
-  await bringUpLab(lab);
+  useLabWith({});
+  await bringUpLab();
   await reachLab();
   // Restarts the controllers with leader election, which the lab turns off.
   for (const name of CONTROLLERS) await start(name, [...(await kill(name)), "--leader-elect=true"]);

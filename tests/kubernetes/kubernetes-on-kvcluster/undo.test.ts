@@ -1,7 +1,6 @@
 /** `kv undo` on a whole Kubernetes with its controllers and kubelets. Needs the lab. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { requireLab } from "../../../scripts/lab.ts";
 import { startKv } from "../../integration/etcd/copy.test-kit.ts";
 import { eventually } from "../../integration/harness/polling.test-kit.ts";
 import { Kube, type KubeItem } from "../harness/kube.test-kit.ts";
@@ -153,13 +152,12 @@ async function listElsewhere(kube: Kube): Promise<object> {
 }
 
 test("kv undo brings deletions back into a whole Kubernetes", async (t) => {
-  const lab = requireLab();
-  takeLabDown(lab);
+  takeLabDown();
   const { store, caFile, etcdFlags } = await createStore();
   t.after(() => store.destroy());
   await store.form();
-  useLabOn(lab, etcdFlags());
-  await bringUpLab(lab);
+  useLabOn(etcdFlags());
+  await bringUpLab();
   await reachLab();
   const kube = await Kube.connect();
   t.after(() => kube.close());
