@@ -53,7 +53,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-          # The upgrade suite builds the newest release tag.
+          # The upgrade suite builds the last release's commit.
           fetch-depth: 0
       - uses: ./.github/actions/setup
         with:

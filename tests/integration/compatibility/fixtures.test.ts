@@ -76,10 +76,14 @@ async function assertServes(store: ShardedStore, expected: StoreState): Promise<
   await eventually("no key has a lease", async () => !(await readKeys(client)).leaseIds.length);
 }
 
-test("the version in package.json has fixtures", () => {
+test("the version in package.json has fixtures, and each earlier one has a commit", () => {
   const manifest = join(import.meta.dirname, "../../../package.json");
   const { version } = JSON.parse(readFileSync(manifest, "utf8"));
   assert.ok(releases().includes(version), `${version} has no fixtures: run make fixtures`);
+  const file = join(import.meta.dirname, "../upgrade/releases.json");
+  const commits = JSON.parse(readFileSync(file, "utf8"));
+  for (const release of releases().filter((one) => one !== version))
+    assert.ok(release in commits, `add the commit of ${release} to ${file}`);
 });
 
 for (const release of releases()) {

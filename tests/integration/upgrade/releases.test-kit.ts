@@ -1,10 +1,11 @@
 /**
- * The releases that the upgrade suite moves between: the Git ref `FROM`, the working tree, and a
- * next release that is derived from it. Each has its own source tree, and is built by its own
- * scripts. The working tree is never changed.
+ * The releases that the upgrade suite moves between: `FROM` or the last one in releases.json, the
+ * working tree, and a next release that is derived from it. Each has its own source tree, and is
+ * built by its own scripts. The working tree is never changed.
  */
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { applyEdit } from "../../simulation/mutants/mutated-copy.test-kit.ts";
@@ -14,6 +15,10 @@ import {
 } from "../../simulation/next-release/next-releases.test-kit.ts";
 
 const workingTree = join(import.meta.dirname, "../../..");
+/** The commit of each released version, oldest first. A clone may have no tags. */
+const commits: Readonly<Record<string, string>> = JSON.parse(
+  readFileSync(join(import.meta.dirname, "releases.json"), "utf8"),
+);
 
 export interface Release {
   readonly name: "from" | "current" | "next";
@@ -34,13 +39,15 @@ function run(cwd: string, program: string, ...words: readonly string[]): string 
   return execFileSync(program, words, options);
 }
 
-function chooseRef(): string {
-  const tags = ["tag", "--merged", "HEAD", "--list", "v[0-9]*", "--sort=-version:refname"];
-  const isRelease = (tag: string): boolean => /^v\d+\.\d+\.\d+$/.test(tag);
-  const newest = run(workingTree, "git", ...tags)
-    .split("\n")
-    .find(isRelease);
-  return process.env["FROM"] || newest || "HEAD";
+/** Returns the commit of a released version or a Git ref. */
+function findCommit(name: string): string {
+  const ref = commits[name] ?? name;
+  try {
+    return run(workingTree, "git", "rev-parse", "--verify", `${ref}^{commit}`).trim();
+  } catch (cause) {
+    const advice = "If it's shallow, run `git fetch --unshallow`";
+    throw new Error(`Can't upgrade from ${name}: this clone lacks ${ref}. ${advice}`, { cause });
+  }
 }
 
 function makeRoot(): string {
@@ -54,9 +61,9 @@ async function describe(name: Release["name"], root: string): Promise<Release> {
   return { name, root, featureVersion: FEATURE_VERSION };
 }
 
-function checkOut(ref: string): Promise<Release> {
+function checkOut(commit: string): Promise<Release> {
   const root = makeRoot();
-  run(workingTree, "git", "archive", `--output=${join(root, "source.tar")}`, ref);
+  run(workingTree, "git", "archive", `--output=${join(root, "source.tar")}`, commit);
   run(root, "tar", "-xf", "source.tar");
   run(root, "make", "install");
   return describe("from", root);
@@ -81,11 +88,14 @@ function upgrade(title: string, prepare: () => Promise<readonly [Release, Releas
   return { title, releases: () => (prepared ??= prepare()) };
 }
 
-const ref = chooseRef();
+const from = process.env["FROM"] || (Object.keys(commits).at(-1) ?? assert.fail("no release"));
 const current = await describe("current", workingTree);
 
 export const upgrades: readonly Upgrade[] = [
-  upgrade(`from ${ref} to the working tree`, async () => [await checkOut(ref), current]),
+  upgrade(`from ${from} to the working tree`, async () => [
+    await checkOut(findCommit(from)),
+    current,
+  ]),
   upgrade("to the next feature version", async () => [current, await deriveNext()]),
 ];
 
