@@ -45,10 +45,17 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/service": [...below.l2, "node/config", "node/shards", "node/archive"],
   "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
   // APIs can't import the replica or encryption, so they can't bypass the service.
-  "node/api/http": ["protocol", "node/codec", "node/tls", "node/kv", "node/config", "node/service"],
+  "node/api/http1": [],
+  "node/api/http": [
+    ...below.l0,
+    ...["node/tls", "node/kv", "node/config", "node/service", "node/api/http1"],
+  ],
   "node/api/rpc": ["protocol", "node/config", "node/service"],
   "node/api/etcd": ["protocol", "node/kv", "node/config", "node/service", "node/api/rpc"],
-  "node/api/grpc": ["protocol", "node/tls", "node/config", "node/service", "node/api/rpc"],
+  "node/api/grpc": [
+    ...["protocol", "node/tls", "node/config", "node/service"],
+    ...["node/api/rpc", "node/api/http1"],
+  ],
   "node/metrics": [
     ...below.l2,
     ...["node/transport", "node/crypto", "node/service", "node/auth", "node/api/http"],

@@ -33,8 +33,8 @@ import { directoryOf } from "../../testing/auth/users.ts";
 import { CALLS_WITHOUT_OWNER_MAX } from "../service/admission.ts";
 import { type CallSource, codeOf, NO_METHOD } from "../service/index.ts";
 import { VerificationQueue } from "../service/limits/verification-queue.ts";
-import { EXTRA_CHUNKS_PER_SECOND } from "../tls/http1-parser.ts";
-import { UNFINISHED_HEADERS_MAX } from "../tls/unfinished-headers.ts";
+import { EXTRA_CHUNKS_PER_SECOND } from "./http1/http1-parser.ts";
+import { UNFINISHED_HEADERS_MAX } from "./http1/unfinished-headers.ts";
 
 const { password, hash } = await generatePassword();
 const everything = [{ prefix: "", verbs: ["read", "write", "admin"] }];

@@ -6,9 +6,7 @@ export {
   contextOf,
   followCertificate,
 } from "./client-certificate.ts";
-export { abortHttp1, HEADERS_MAX, hasTooManyHeaders, limitParsers } from "./http1-parser.ts";
 export { describeCertificateError, secureOptions } from "./options.ts";
 export { type PeerName, readPeerName, showPeerName } from "./peer-name.ts";
 export { acceptPlaintext, awaitFirstByte } from "./plaintext.ts";
 export { readDirectly } from "./read-directly.ts";
-export { UnfinishedHeaders } from "./unfinished-headers.ts";

@@ -1,7 +1,7 @@
 /** HTTP/1.1 on the gRPC port: node:http parses it, under the time limits of HTTP/2 connections. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { abortHttp1, hasTooManyHeaders, limitParsers } from "../../../tls/index.ts";
+import { abortHttp1, hasTooManyHeaders, limitParsers } from "../../http1/index.ts";
 import {
   type ConnectionOptions,
   type RequestHeaders,

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
 import { Scheduler } from "../../../service/index.ts";
-import { UnfinishedHeaders } from "../../../tls/index.ts";
+import { UnfinishedHeaders } from "../../http1/index.ts";
 import { Connection } from "./connection.ts";
 import { FrameQueue } from "./frame-queue.ts";
 import { encodeHeaders, FIELDS_MAX, HeaderDecoder } from "./hpack.ts";

@@ -13,8 +13,8 @@ import {
   type CertificateSource,
   contextOf,
   describeCertificateError,
-  limitParsers,
 } from "../../../tls/index.ts";
+import { limitParsers } from "../../http1/index.ts";
 
 export interface ListenerSetup {
   readonly limits: LimitsConfig;

@@ -7,7 +7,7 @@
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type AdmittedCall, ApiError } from "../../../service/index.ts";
-import { abortHttp1, HEADERS_MAX, hasTooManyHeaders } from "../../../tls/index.ts";
+import { abortHttp1, HEADERS_MAX, hasTooManyHeaders } from "../../http1/index.ts";
 
 /** Size up to which a response reserves no memory. The connection limit bounds such responses. */
 const SMALL_BYTES = 65_536;

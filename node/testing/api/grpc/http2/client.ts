@@ -15,8 +15,8 @@ import {
 import { encodeHeaders } from "../../../../src/api/grpc/http2/hpack.ts";
 import { encodeSettings } from "../../../../src/api/grpc/http2/settings.ts";
 import type { ServerStream } from "../../../../src/api/grpc/http2/stream.ts";
+import { UnfinishedHeaders } from "../../../../src/api/http1/index.ts";
 import { Scheduler } from "../../../../src/service/index.ts";
-import { UnfinishedHeaders } from "../../../../src/tls/index.ts";
 
 export const requestBlock: Buffer = encodeHeaders({
   ":method": "POST",
