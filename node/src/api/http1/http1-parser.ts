@@ -1,6 +1,10 @@
-/** Bounds the work and the memory of node:http's parser, on either client port. */
-import type { IncomingMessage, Server } from "node:http";
-import type { Socket } from "node:net";
+/**
+ * Bounds the work and the memory of node:http's parser, on either client port. Node has no public
+ * interface that stops a parser within a read or reports unfinished headers. So this file uses
+ * private ones, and a server can't be created without them.
+ */
+import { createServer, IncomingMessage, type Server } from "node:http";
+import { Socket } from "node:net";
 import { UnfinishedHeaders } from "./unfinished-headers.ts";
 
 /** The return value with which an llhttp callback signals a parse error. */
@@ -20,6 +24,33 @@ export function hasTooManyHeaders({ rawHeaders }: IncomingMessage): boolean {
 
 type Callback = (...args: unknown[]) => unknown;
 
+/** Throws if node:http lacks a private member that the limits need. */
+function requireInternals(): void {
+  const socket = new Socket();
+  createServer().emit("connection", socket);
+  const parser: object = Object(Reflect.get(socket, "parser"));
+  const hasMethod = (owner: object, key: PropertyKey): boolean =>
+    typeof Reflect.get(owner, key) === "function";
+  const hasCallback = (name: string): boolean => {
+    const slot: unknown = Reflect.get(parser.constructor, name);
+    return typeof slot === "number" && hasMethod(parser, slot);
+  };
+  const missing = Object.entries({
+    "HTTPParser.kOnBody": hasCallback("kOnBody"),
+    "HTTPParser.kOnHeaders": hasCallback("kOnHeaders"),
+    "parser.onIncoming": hasMethod(parser, "onIncoming"),
+    "parser.remove": hasMethod(parser, "remove"),
+    "parser._headers": Array.isArray(Reflect.get(parser, "_headers")),
+    "request._dump": hasMethod(IncomingMessage.prototype, "_dump"),
+  }).flatMap(([name, isPresent]) => (isPresent ? [] : name));
+  socket.destroy();
+  if (missing.length === 0) return;
+  throw new Error(
+    `can't limit HTTP/1 requests, because Node ${process.version} lacks ${missing.join(", ")}: ` +
+      "use the Node version of this release's image",
+  );
+}
+
 /** Replaces a callback of a socket's parser, until Node frees the parser for reuse. */
 function replaceCallback(
   socket: Socket,
@@ -28,6 +59,7 @@ function replaceCallback(
 ): void {
   const parser: object = Object(Reflect.get(socket, "parser"));
   const slot: unknown = Reflect.get(parser.constructor, name);
+  // A socket has no parser once Node has freed it.
   if (typeof slot !== "number" || socket.destroyed) return;
   const original: Callback = Reflect.get(parser, slot);
   Reflect.set(parser, slot, replace(original.bind(parser)));
@@ -51,9 +83,12 @@ export function abortHttp1(socket: Socket): void {
 
 /**
  * Aborts connections that send too many small chunks or leave too many headers unfinished.
+ *
  * @param ready the event after which the server's connections have a parser
+ * @throws Error if this version of Node can't enforce the limits
  */
 export function limitParsers(server: Server, ready: "connection" | "secureConnection"): void {
+  requireInternals();
   server.maxHeadersCount = HEADERS_MAX + 1;
   const chunks = new ChunkLimit();
   for (const event of ["request", "checkExpectation"])
