@@ -13,6 +13,7 @@ import type { BenchContext, Part, PartReport } from "./compare/bench-context.ts"
 import { etcdVersion, findEtcd } from "./compare/etcd-system.ts";
 import { archivePart, restorePart } from "./compare/parts/archive.ts";
 import { contentionPart } from "./compare/parts/contention.ts";
+import { controlPlanesPart } from "./compare/parts/control-planes.ts";
 import { failoverPart } from "./compare/parts/failover.ts";
 import { floodPart } from "./compare/parts/flood.ts";
 import { buildGoClient, goClientPart } from "./compare/parts/go-client.ts";
@@ -44,6 +45,7 @@ const parts: readonly Part[] = [
   contentionPart,
   floodPart,
   shardsPart,
+  controlPlanesPart,
   archivePart,
   restorePart,
 ];

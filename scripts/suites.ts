@@ -187,7 +187,7 @@ export const suites: readonly Suite[] = [
     tier: "test-long",
     isExclusive: true,
     fileMinutesMax: 40,
-    findObstacle: () => whyNoSpace(10) ?? needs("etcd", "kube-apiserver")(),
+    findObstacle: () => whyNoSpace(10) ?? needs("kube-apiserver")(),
   },
   {
     name: "soak",

@@ -16,6 +16,8 @@ export interface Sizes {
   readonly restarts: number;
   /** How often the benchmark `failover` kills the leader. */
   readonly failovers: number;
+  /** The number of API servers in the benchmark `control-planes`, and how long it measures. */
+  readonly controlPlanes: { readonly tenants: number; readonly seconds: number };
 }
 
 export const FULL: Sizes = {
@@ -27,6 +29,7 @@ export const FULL: Sizes = {
   restSeconds: 90,
   restarts: 5,
   failovers: 11,
+  controlPlanes: { tenants: 10, seconds: 45 },
 };
 
 export const QUICK: Sizes = {
@@ -38,4 +41,5 @@ export const QUICK: Sizes = {
   restSeconds: 1,
   restarts: 1,
   failovers: 2,
+  controlPlanes: { tenants: 2, seconds: 2 },
 };

@@ -6,14 +6,13 @@ import {
   cpuSeconds,
   residentBytes,
 } from "../../../bench/compare/running-system.ts";
+import { table } from "../../../bench/compare/table.ts";
 import { MIB } from "../../integration/harness/memory-limit.test-kit.ts";
 import { WAIT_MS } from "../../integration/harness/polling.test-kit.ts";
 import type { ShardedStore } from "../../integration/harness/sharded-store.test-kit.ts";
 import { ControlPlane, type Request } from "./control-plane.test-kit.ts";
 import { namespaceOf, type Stores } from "./stores.test-kit.ts";
 
-/** How long the load runs before the measurement, and how long the measurement takes. */
-const STEADY_SECONDS = Number(process.env["STEADY_SECONDS"] || 60);
 /** How long the flood lasts before the move, between the move and the kill, and after the kill. */
 const FAULT_MS = 10_000;
 
@@ -55,6 +54,21 @@ function startedIn(planes: readonly ControlPlane[], { fromMs, toMs }: Period): R
   return all.filter(({ startedMs }) => startedMs >= fromMs && startedMs < toMs);
 }
 
+export function failed(requests: readonly Request[]): readonly Request[] {
+  return requests.filter(({ failure }) => failure !== null);
+}
+
+/** Returns a Markdown table with the failures and latencies of each phase. */
+export function requestTable(phases: Readonly<Record<string, readonly Request[]>>): string {
+  const rows = Object.entries(phases).map(([name, requests]) => {
+    const times = requests.map((one) => one.endedMs - one.startedMs).sort((a, b) => a - b);
+    const percentiles = [0.5, 0.99, 1].map((share) => times[Math.ceil(share * times.length) - 1]);
+    const numbers = [requests.length, failed(requests).length, ...percentiles];
+    return [name, ...numbers.map((number) => number?.toFixed(0) ?? "–")];
+  });
+  return table(["Phase", "Requests", "Failed", "Median, ms", "p99, ms", "Slowest, ms"], rows);
+}
+
 /** Starts each tenant's control plane and its load. `cleanup` stops them. */
 export async function startPlanes(
   stores: Stores,
@@ -66,14 +80,18 @@ export async function startPlanes(
   return planes;
 }
 
-/** Lets the stores warm up, and then measures what the steady load costs them. */
-export async function measure(stores: Stores, planes: readonly ControlPlane[]): Promise<Cost> {
-  await setTimeout(STEADY_SECONDS * 1000);
+/** Lets the stores warm up for `seconds`, and then measures the steady load for as long. */
+export async function measure(
+  stores: Stores,
+  planes: readonly ControlPlane[],
+  seconds: number,
+): Promise<Cost> {
+  await setTimeout(seconds * 1000);
   const pids = stores.pids();
   const cpuBefore = cpuSeconds(pids);
   let [resident, anonymous] = [0, 0];
   const period = await timed(async () => {
-    for (let second = 0; second < STEADY_SECONDS; second += 1) {
+    for (let second = 0; second < seconds; second += 1) {
       await setTimeout(1000);
       resident += sum(residentBytes(pids));
       anonymous += sum(anonymousBytes(pids));
@@ -81,8 +99,8 @@ export async function measure(stores: Stores, planes: readonly ControlPlane[]): 
   });
   return {
     processes: pids.length,
-    residentMiB: resident / STEADY_SECONDS / MIB,
-    anonymousMiB: anonymous / STEADY_SECONDS / MIB,
+    residentMiB: resident / seconds / MIB,
+    anonymousMiB: anonymous / seconds / MIB,
     cpuSeconds: cpuSeconds(pids) - cpuBefore,
     requests: startedIn(planes, period),
   };

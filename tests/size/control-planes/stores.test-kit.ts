@@ -79,14 +79,18 @@ export async function startSharedStore(count: number): Promise<Stores & { store:
 }
 
 /** Starts an etcd cluster of three members for each tenant. */
-export async function startEtcdClusters(count: number, directory: string): Promise<Stores> {
+export async function startEtcdClusters(
+  program: string,
+  count: number,
+  directory: string,
+): Promise<Stores> {
   const files = await makeFiles();
   await using onFailure = new AsyncDisposableStack();
   const tenants: ApiServerOptions[] = [];
   const pids: number[] = [];
   for (let tenant = 0; tenant < count; tenant += 1) {
     const choice = { isSecure: true, portOffset: 3 * tenant };
-    const etcd = await startEtcd("etcd", join(directory, `etcd-${tenant}`), choice);
+    const etcd = await startEtcd(program, join(directory, `etcd-${tenant}`), choice);
     onFailure.defer(etcd.stop);
     pids.push(...etcd.pids());
     const storage = { endpoints: etcd.etcdEndpoints, storeCaFile: etcd.target.caFile ?? "" };
