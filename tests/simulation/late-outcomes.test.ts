@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Command } from "../../node/src/kv/index.ts";
+import { KeySet } from "../../node/src/kv/index.ts";
 import { realRuntime } from "../../node/src/runtime/index.ts";
 import { RequestAudit } from "../../node/src/service/audit.ts";
 import { Scheduler } from "../../node/src/service/index.ts";
-import { KeySet } from "../../node/src/service/lease/key-set.ts";
 import { ClientPort } from "../../node/src/service/replica/client-port.ts";
 import { LocalReplica } from "../../node/src/service/replica/local-replica.ts";
 import { actor, type Entry, entriesOf, makeAudit } from "../../node/testing/auth/audit-log.ts";
@@ -34,7 +34,7 @@ async function auditOf(
   cleanup.defer(() => log.close());
   const replica = trio.replica(at);
   const executor = { runtime: realRuntime, tasks: new Scheduler(realRuntime).reads };
-  const local = new LocalReplica(replica, executor, { access: "write" });
+  const local = new LocalReplica(replica, executor);
   const context = {
     identity: actor.identity,
     peer: { remoteAddress: actor.address },
@@ -42,6 +42,7 @@ async function auditOf(
   };
   const setup = { audit: log, audited: new KeySet([]), runtime: realRuntime };
   const port = new ClientPort(local, context, {
+    access: "write",
     audit: new RequestAudit(setup, context, []),
     isHidden: undefined,
   });

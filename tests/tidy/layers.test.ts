@@ -47,15 +47,23 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
   // APIs can't import the replica or encryption, so they can't bypass the service.
   "node/api/http1": [],
+  "node/api/listener": ["node/service"],
   "node/api/http": [
     ...below.l0,
-    ...["node/tls", "node/kv", "node/config", "node/service", "node/api/http1"],
+    ...[
+      "node/tls",
+      "node/kv",
+      "node/config",
+      "node/service",
+      "node/api/http1",
+      "node/api/listener",
+    ],
   ],
   "node/api/rpc": ["protocol", "node/config", "node/service"],
   "node/api/etcd": ["protocol", "node/kv", "node/config", "node/service", "node/api/rpc"],
   "node/api/grpc": [
     ...["protocol", "node/tls", "node/config", "node/service"],
-    ...["node/api/rpc", "node/api/http1"],
+    ...["node/api/rpc", "node/api/http1", "node/api/listener"],
   ],
   "node/metrics": [
     ...below.l2,

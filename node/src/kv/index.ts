@@ -151,6 +151,7 @@ export {
   writeHistoryKey,
 } from "./engine-layout.ts";
 export { fairShare } from "./fair-share.ts";
+export { ENCODED_CHARS_MAX, KeySet } from "./key-set.ts";
 export { nothingToReencrypt, withValue } from "./reencryption.ts";
 export {
   acceptsWrites,

@@ -4,7 +4,6 @@
  * steps of a request, so no step can start the timeout again by accident.
  */
 import type { Runtime } from "./ports.ts";
-import { nextTurn } from "./tasks.ts";
 
 /** Tells the work for a request that nobody waits for it anymore. It's a cheaper `AbortSignal`. */
 export class Cancellation {
@@ -188,4 +187,9 @@ export function sharedInTurn<T>(
     groups.set(key, { others, result });
     return result;
   };
+}
+
+/** Waits for the next turn of the event loop. */
+export function nextTurn(runtime: Pick<Runtime, "defer">): Promise<void> {
+  return new Promise((resolve) => runtime.defer(resolve));
 }

@@ -28,7 +28,7 @@ export type {
   StaleLimit,
   StateAge,
 } from "./data-port.ts";
-export { Cancellation, Deadline, sharedInTurn, sharingKeyOf } from "./deadline.ts";
+export { Cancellation, Deadline, nextTurn, sharedInTurn, sharingKeyOf } from "./deadline.ts";
 export type { ReplicaOptions } from "./options.ts";
 export type {
   AdminOutcome,
@@ -91,4 +91,4 @@ export type {
   ShardPosition,
   StateReader,
 } from "./state-reader.ts";
-export { codeOf, nextChunk, nextTurn, sleep, soon, tolerate } from "./tasks.ts";
+export { codeOf, nextChunk, sleep, soon, tolerate } from "./tasks.ts";

@@ -30,7 +30,7 @@ export class ApiError extends Error {
   readonly code: ErrorCode;
   readonly extras: ApiErrorExtras;
 
-  /** Creates an error. @param detail what was attempted; never a stored value or a secret */
+  /** @param detail what was attempted; never a stored value or a secret */
   constructor(code: ErrorCode, detail: string, extras: ApiErrorExtras = {}) {
     // Skip the stack trace. It's never used, and costs a tenth of a get that finds no key.
     const { stackTraceLimit } = Error;

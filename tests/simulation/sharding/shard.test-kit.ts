@@ -59,11 +59,7 @@ export function localPort(
 ): ReplicaPort {
   const run = <T>(task: () => T): Promise<T> =>
     new Promise<void>((resolve) => runtime.defer(resolve)).then(task).catch(onError);
-  const port = new LocalReplica(
-    driver,
-    { runtime, tasks: { run } as TaskQueue },
-    { access: "write", guard },
-  );
+  const port = new LocalReplica(driver, { runtime, tasks: { run } as TaskQueue }, guard);
   const scan = port.scan.bind(port);
   port.scan = (request) => scan(request).catch(onError);
   port.get = async (key, deadline) => {

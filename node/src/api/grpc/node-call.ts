@@ -1,5 +1,6 @@
 /** Reads a call's headers: its credentials, its deadline, and whether it needs a leader. */
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
+import type { Identity } from "../../service/index.ts";
 import {
   type AdmittedCall,
   ApiError,
@@ -92,8 +93,8 @@ export class StreamSource implements CallSource {
     return new GrpcError(statusCodes.unavailable, detail);
   }
 
-  get socket(): Origin["socket"] {
-    return this.#origin.socket;
+  identified(identity: Identity): void {
+    this.#origin.identified(identity);
   }
 
   evict(): void {

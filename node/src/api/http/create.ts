@@ -1,8 +1,9 @@
 /** Creates a node's HTTP server from its routes. */
 
 import type { Config } from "../../config/index.ts";
-import type { ApiLog, Service } from "../../service/index.ts";
+import type { Service } from "../../service/index.ts";
 import type { CertificateSource } from "../../tls/index.ts";
+import type { ApiLog } from "../listener/index.ts";
 import type { RequestMetrics } from "./exchange.ts";
 import { ApiServer } from "./http-server.ts";
 import type { Route } from "./route.ts";

@@ -7,10 +7,10 @@ import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { closeAfterUpload, concernsNode, headers, REQUEST_ID_PATTERN } from "@kvcluster/protocol";
+import type { Identity } from "../../service/index.ts";
 import {
   type AdmittedCall,
   ApiError,
-  type ApiLog,
   type CallSource,
   type ClientCertificate,
   NO_METHOD,
@@ -18,6 +18,7 @@ import {
   type Service,
 } from "../../service/index.ts";
 import { type CertificateSource, certificateOf } from "../../tls/index.ts";
+import type { ApiLog, Connections } from "../listener/index.ts";
 import type { PlainRequest } from "./fast-path/request.ts";
 import { PlainResponse } from "./fast-path/response.ts";
 import type { Target } from "./request/target.ts";
@@ -56,6 +57,7 @@ export function requestIds(): (request: { readonly headers: IncomingHttpHeaders 
 export interface ExchangeOptions {
   readonly admission: Service["admission"];
   readonly certificate: CertificateSource | null;
+  readonly identified: Connections["identified"];
   readonly facts: PublicFacts;
   readonly logger: ApiLog;
   readonly metrics: RequestMetrics;
@@ -148,6 +150,10 @@ export class Exchange implements CallSource {
     // The certificate has expired, and clients present a new one only when they reconnect.
     this.#isLast = true;
     return error;
+  }
+
+  identified(identity: Identity): void {
+    this.#options.identified(this.socket, identity);
   }
 
   evict(): void {

@@ -126,7 +126,7 @@ export class Health {
     this.#options = options;
   }
 
-  /** Runs a probe. @param verbose also lists each check in the body */
+  /** @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
     const { node, shards, logins, userSync, runtime } = this.#options;
     const topology = shards?.current()?.topology;

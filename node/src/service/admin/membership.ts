@@ -18,7 +18,7 @@ function listMembers(raft: RaftStatus): readonly ClusterMember[] {
   });
 }
 
-/** Returns this node's identity. @throws ApiError NOT_BOOTSTRAPPED if it has none yet */
+/** @throws ApiError NOT_BOOTSTRAPPED if it has none yet */
 export function identityOf(node: AdminPort): NodeIdentity {
   const identity = node.identity();
   if (identity === null) throw new ApiError("NOT_BOOTSTRAPPED", "this node has no identity yet");
@@ -76,7 +76,7 @@ function parsesAsBaseUrl(text: string): boolean {
   return URL.canParse(text);
 }
 
-/** Validates a member's peer and client addresses. @throws ApiError INVALID_BODY */
+/** @throws ApiError INVALID_BODY */
 export function checkAddresses(addresses: {
   readonly peerAddress: string;
   readonly clientAddress: string;
@@ -94,7 +94,7 @@ export function checkAddresses(addresses: {
   }
 }
 
-/** Validates and converts a member of a join request. @throws ApiError INVALID_BODY */
+/** @throws ApiError INVALID_BODY */
 export function readMember(info: MemberInfo): Member {
   checkAddresses(info);
   return { ...info, id: toNodeId(info.id), incarnation: toIncarnation(info.incarnation) };

@@ -1,7 +1,6 @@
 /** How the members are secured: certificates, encryption, the audit log and clients with limits. */
 import {
   type CertificateInUse,
-  type ClusterSecurity,
   clusterSecuritySchema,
   type MemberSecurity,
   type ValueEncryption,
@@ -9,14 +8,8 @@ import {
 import type { ReplicaStatus, Runtime } from "../../replica/index.ts";
 import type { Clients } from "../admission/clients.ts";
 import type { Audit } from "../audit.ts";
-import type { Context } from "../context.ts";
 import { keyToJson } from "../kv/keys.ts";
-import {
-  type MemberQueries,
-  noParameters,
-  type ReportQuery,
-  type Scope,
-} from "./member-queries.ts";
+import { type MemberQueries, noParameters, type ReportQuery } from "./member-queries.ts";
 
 /** A certificate and its key, which are replaced while the node runs. */
 interface PortCertificate {
@@ -74,28 +67,20 @@ export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncry
   };
 }
 
-/** Reports the members' security status to administrators. @throws ApiError */
-export class Security {
-  readonly #members: ReportQuery<null, MemberSecurity>;
-
-  constructor({ queries, certificates, audit, clients, runtime }: SecurityOptions) {
-    this.#members = queries.defineReport({
-      name: "security",
-      request: noParameters,
-      response: clusterSecuritySchema,
-      describe: (node) => ({
-        name: node.name,
-        time: new Date(runtime.wallMs()).toISOString(),
-        certificates: certificatesInUse(certificates),
-        audit: audit?.stats() ?? null,
-        values: valueEncryptionOf(node.replica()?.status()),
-        clients: clients.limited(),
-      }),
-    });
-  }
-
-  /** Returns each member's certificates, encryption keys, audit log and limited clients. */
-  members(context: Context, scope: Scope): Promise<ClusterSecurity> {
-    return this.#members(context, scope, null);
-  }
+/** Defines the report of each member's certificates, keys, audit log and limited clients. */
+export function securityReport(options: SecurityOptions): ReportQuery<null, MemberSecurity> {
+  const { queries, certificates, audit, clients, runtime } = options;
+  return queries.defineReport({
+    name: "security",
+    request: noParameters,
+    response: clusterSecuritySchema,
+    describe: (node) => ({
+      name: node.name,
+      time: new Date(runtime.wallMs()).toISOString(),
+      certificates: certificatesInUse(certificates),
+      audit: audit?.stats() ?? null,
+      values: valueEncryptionOf(node.replica()?.status()),
+      clients: clients.limited(),
+    }),
+  });
 }

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { Socket } from "node:net";
 import { test } from "node:test";
 import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
 import { ISSUER, makeDirectory } from "../../../testing/auth/auth.ts";
@@ -11,7 +10,7 @@ const SMALLEST_BUDGET = "--limits.memoryBudgetBytes=4194304";
 function open(api: TestApi, authorization: string | undefined, remoteAddress = "10.0.0.1") {
   const state = { isEvicted: false };
   const call = api.setup.service.admission.open(authorization === undefined ? NO_METHOD : lock, {
-    ...{ name: "test", authorization, certificate: null, socket: new Socket() },
+    ...{ name: "test", authorization, certificate: null, identified: () => undefined },
     peer: { remoteAddress },
     rejectCertificate: (error) => error,
     evict: () => {

@@ -1,15 +1,3 @@
-/**
- * The admission path, which every call of every API takes. A method declares its `MethodRules`, and
- * a transport reports what the call receives, holds and sends. The decisions are all made here:
- *
- * 1. Before the body is read: authentication, the client's limits, and the method's verb.
- * 2. Everything that is received, held or sent counts against the memory budget and the rates.
- * 3. Each message waits for its client's turn, and is authorized under the current policies.
- * 4. A rejection is recorded in the audit log.
- *
- * No decision depends on a call's connection, because a proxy puts many clients' calls on one.
- */
-import type { Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
@@ -17,14 +5,13 @@ import type { Runtime } from "../../replica/index.ts";
 import { Cancellation, Deadline } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import { type Audit, type Peer, recordRejection } from "../audit.ts";
-import type { ClientCertificate, Identity, Permission } from "../authorization.ts";
+import type { Authorizer, ClientCertificate, Identity, Permission } from "../authorization.ts";
 import type { Context } from "../context.ts";
 import type { Gate } from "../gate.ts";
 import type { MemoryBudget, MemoryKind } from "../limits/memory-budget.ts";
 import { onBehalfOf } from "../limits/scheduler.ts";
 import type { UserSync } from "../users/user-sync.ts";
 import type { Clients, ClientUsage } from "./clients.ts";
-import type { Connections } from "./connections.ts";
 import type { FairQueue, Lane } from "./fair-queue.ts";
 import { Groups } from "./groups.ts";
 import { VerificationQueue } from "./verification-queue.ts";
@@ -68,7 +55,8 @@ export interface CallSource {
   /** The client's certificate. It's used only if there's no `Authorization` header. */
   readonly certificate: ClientCertificate | null;
   readonly peer: Peer;
-  readonly socket: Socket;
+  /** Reports that the call's client has permissions, so that its connection counts as its own. */
+  identified(identity: Identity): void;
   /** Handles a rejected client certificate: forces a reconnect, and returns the error. */
   rejectCertificate(error: unknown): unknown;
   /** Aborts the call, because another call needs its memory. */
@@ -78,8 +66,8 @@ export interface CallSource {
 export interface AdmissionOptions {
   readonly runtime: Runtime;
   readonly gate: Gate;
+  readonly authorizer: Pick<Authorizer, "version" | "hasVerb" | "isCostlyToVerify">;
   readonly clients: Clients;
-  readonly connections: Connections;
   readonly queue: FairQueue;
   readonly memory: MemoryBudget;
   readonly audit: Audit | null;
@@ -208,15 +196,15 @@ export class AdmittedCall {
   }
 
   #admit(): void {
-    const { gate, clients, connections, withoutOwner } = this.#shared;
+    const { authorizer, clients, withoutOwner } = this.#shared;
     this.rejection = null;
     try {
-      this.#version = gate.version;
+      this.#version = authorizer.version();
       const identity = this.#authenticate();
       this.identity = identity;
-      if (gate.hasVerb(identity, null)) {
+      if (authorizer.hasVerb(identity, null)) {
         this.#setOwner(identity);
-        connections.identified(this.#source.socket, identity);
+        this.#source.identified(identity);
       }
       this.#isInFlight = this.owner !== null && !this.#rules.isOpenEnded;
       // Count forbidden requests against the limits too, or a client could send any number.
@@ -233,21 +221,21 @@ export class AdmittedCall {
 
   /** Queues a token that is costly to verify, if the verifier is busy. Returns the wait. */
   #verificationTurn(authorization: string | undefined): Promise<void> | undefined {
-    const { gate, verifications } = this.#shared;
-    if (!verifications.isBusy || !gate.isCostlyToVerify(authorization)) return undefined;
+    const { authorizer, verifications } = this.#shared;
+    if (!verifications.isBusy || !authorizer.isCostlyToVerify(authorization)) return undefined;
     return verifications.wait(this.#source.peer.remoteAddress ?? "", this.#cancellation);
   }
 
   /** Verifies a request's auth token, and records how long a costly verification takes. */
   #verify(authorization: string | undefined): Identity {
-    const { gate, verifications, runtime } = this.#shared;
+    const { gate, authorizer, verifications, runtime } = this.#shared;
     const { peer } = this.#source;
-    if (!gate.isCostlyToVerify(authorization)) return gate.authenticate(authorization, peer);
+    if (!authorizer.isCostlyToVerify(authorization)) return gate.authenticate(authorization, peer);
     const startedMs = runtime.monotonicMs();
     let isUseful = false;
     try {
       const identity = gate.authenticate(authorization, peer);
-      isUseful = gate.hasVerb(identity, null);
+      isUseful = authorizer.hasVerb(identity, null);
       return identity;
     } finally {
       verifications.charge(peer.remoteAddress ?? "", runtime.monotonicMs() - startedMs, isUseful);
@@ -324,8 +312,8 @@ export class AdmittedCall {
    */
   identify(): Identity | null {
     if (this.identity === null) return null;
-    const { gate, clients } = this.#shared;
-    const { version } = gate;
+    const { gate, authorizer, clients } = this.#shared;
+    const version = authorizer.version();
     if (version === this.#version && !this.#rules.isOpenEnded) return this.identity;
     const identity = gate.resume(this.identity, this.#source.peer) ?? this.#authenticate();
     if (version === this.#version) return this.identity;
@@ -413,7 +401,7 @@ export class AdmittedCall {
     return true;
   }
 
-  /** Releases memory that was reserved for responses. @param bytes default: all of it */
+  /** @param bytes default: all of it */
   releaseResponse(bytes: number = this.#responseBytes): void {
     // Never release more memory than the call holds. An aborted call has released all of it.
     const heldBytes = Math.min(bytes, this.#responseBytes);
@@ -507,13 +495,13 @@ export class AdmittedCall {
 
   /** Verifies a token that was sent in place of a password. @throws as `Gate.authenticate` */
   async logInWithToken(token: string): Promise<Identity> {
-    const { gate, clients, queue } = this.#shared;
+    const { authorizer, clients, queue } = this.#shared;
     const turn = this.isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
     // Await only if the token check is queued, so each login is counted before the next starts.
     if (turn !== undefined) await turn;
     if (!this.isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
-    const lane = gate.hasVerb(identity, null) ? clients.laneOf(identity) : queue.anonymous;
+    const lane = authorizer.hasVerb(identity, null) ? clients.laneOf(identity) : queue.anonymous;
     await queue.nextMessage(lane, this.#cancellation, 0);
     return identity;
   }
@@ -564,10 +552,10 @@ export class AdmittedCall {
   #checkAccess(identity: Identity): void {
     const access = identity.namespace === undefined ? this.#rules.access : this.#namespaceAccess();
     if (access === "token" || access === "public") return;
-    const { gate } = this.#shared;
+    const { gate, authorizer } = this.#shared;
     const context = { identity, peer: this.#source.peer };
     if (access !== "readOrWrite") gate.authorizeVerb(context, access);
-    else if (!gate.hasVerb(identity, "write")) gate.authorizeVerb(context, "read");
+    else if (!authorizer.hasVerb(identity, "write")) gate.authorizeVerb(context, "read");
   }
 
   /** Returns the access that a client in a namespace needs. It never has `admin`. */

@@ -171,7 +171,7 @@ export class Clients {
     return client;
   }
 
-  /** Ends a call. @param isInFlight the value that was passed to `enter` */
+  /** @param isInFlight the value that was passed to `enter` */
   leave(client: ClientUsage, isInFlight: boolean): void {
     client.calls -= 1;
     if (isInFlight) this.#countInFlight(client, -1);
@@ -294,7 +294,7 @@ export class Clients {
     this.#requests += change;
   }
 
-  /** Limits a client's share of all requests in flight. @throws ApiError OVERLOADED */
+  /** @throws ApiError OVERLOADED */
   #checkShare(client: ClientUsage): void {
     const { identity, requests } = client;
     const { requestsInFlightMax } = this.#options;

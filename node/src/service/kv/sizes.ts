@@ -15,12 +15,12 @@ export function checkKey(key: Uint8Array, limits: LimitsConfig, prefixBytes = 0)
 /** How many bytes a range bound may exceed the key size limit by, as clients append to keys. */
 const BOUND_SUFFIX_BYTES_MAX = 256;
 
-/** Checks the length of a range bound or prefix. @throws ApiError KEY_TOO_LARGE */
+/** @throws ApiError KEY_TOO_LARGE */
 export function checkKeyLength(bound: Uint8Array, limits: LimitsConfig, prefixBytes = 0): void {
   checkLength(bound, limits.keyBytesMax + BOUND_SUFFIX_BYTES_MAX - prefixBytes);
 }
 
-/** Checks a single key, or both bounds of a range. @throws ApiError INVALID_KEY, KEY_TOO_LARGE */
+/** @throws ApiError INVALID_KEY, KEY_TOO_LARGE */
 export function checkRange({ start, end }: KeySpan, limits: LimitsConfig): void {
   if (end === null && start.length === 0) throw new ApiError("INVALID_KEY", "the key is empty");
   checkKeyLength(start, limits);
@@ -40,7 +40,7 @@ function checkLength(key: Uint8Array, keyBytesMax: number): void {
   );
 }
 
-/** Checks a value against the size limit. @throws ApiError VALUE_TOO_LARGE */
+/** @throws ApiError VALUE_TOO_LARGE */
 export function checkValue(value: Uint8Array, { valueBytesMax }: LimitsConfig): void {
   if (value.length <= valueBytesMax) return;
   throw new ApiError(

@@ -151,7 +151,7 @@ export function checkOverlaps(transaction: ClientTransaction): void {
   }
 }
 
-/** Counts a transaction's comparisons and operations. @throws ApiError BATCH_TOO_LARGE */
+/** @throws ApiError BATCH_TOO_LARGE */
 function countParts({ comparisons, success, failure }: ClientTransaction, depth: number): number {
   if (depth > TRANSACTION_DEPTH_MAX) {
     throw new ApiError(

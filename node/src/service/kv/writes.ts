@@ -23,26 +23,18 @@ type WriteType = "put" | "delete" | "deleteRange" | "batch" | "compact";
 /** A client's write command, before its values are encrypted. */
 export type Write = Extract<Command, { readonly type: WriteType }>;
 
-interface ResultTypes {
-  readonly put: "put";
-  readonly delete: "deleted";
-  readonly deleteRange: "deleted";
-  readonly batch: "batch";
-  readonly compact: "compacted";
-}
-
-const resultTypes: ResultTypes = {
+const resultTypes = {
   put: "put",
   delete: "deleted",
   deleteRange: "deleted",
   batch: "batch",
   compact: "compacted",
-};
+} as const;
 
 /** The result of a successful write. */
 export type ResultOf<T extends WriteType> = Extract<
   CommandResult,
-  { readonly type: ResultTypes[T] }
+  { readonly type: (typeof resultTypes)[T] }
 >;
 
 export function isResultOf<T extends WriteType>(
@@ -117,7 +109,8 @@ export function checkSizes(write: Write, limits: LimitsConfig): void {
       checkKeyLength(write.end, limits);
       break;
     case "batch":
-      checkBatchLength(write.operations.length, limits);
+      if (write.operations.length > limits.batchOperationsMax)
+        throw batchTooLarge(limits.batchOperationsMax);
       for (const operation of write.operations) {
         checkKey(operation.key, limits);
         if (operation.type === "put") checkValue(operation.value, limits);
@@ -128,16 +121,23 @@ export function checkSizes(write: Write, limits: LimitsConfig): void {
   }
 }
 
-/** Checks the number of operations in a batch. @throws ApiError BATCH_TOO_LARGE */
-export function checkBatchLength(operations: number, { batchOperationsMax }: LimitsConfig): void {
-  if (operations <= batchOperationsMax) return;
-  throw batchTooLarge(batchOperationsMax);
-}
-
 /** The error for a batch with more than `operationsMax` operations. */
 export function batchTooLarge(operationsMax: number): ApiError {
   return new ApiError("BATCH_TOO_LARGE", `more operations than the limit of ${operationsMax}`);
 }
+
+const DETAILS = {
+  KEY_NOT_FOUND: "a put keeps the value or lease of a missing key",
+  LEASE_EXISTS: "a lease with this ID already exists",
+  LEASE_NOT_FOUND: "the lease doesn't exist, has expired or was revoked",
+  LEASE_FULL: "the lease already has the maximum number of keys",
+  TOO_MANY_LEASES: "the cluster has as many leases as limits.leasesMax allows",
+  QUOTA_EXCEEDED: "the request was rejected before, because of a quota",
+  DEMOTED: "the store was demoted, and is read-only",
+  IMPORT_IN_PROGRESS: "an import from etcd is unfinished: finish or abandon it",
+  IMPORT_CONFLICT: "another import or another client has written to the store",
+  DUPLICATE_KEY: "two operations name the same key",
+} as const;
 
 /**
  * Converts a failure of the state machine or the reader to its API error.
@@ -166,28 +166,10 @@ export function rejectionOf(
         "OVERLOADED",
         "other writes kept changing the values that this write compares or replaces",
       );
-    case "KEY_NOT_FOUND":
-      return new ApiError(code, "a put keeps the value or lease of a missing key");
-    case "LEASE_EXISTS":
-      return new ApiError(code, "a lease with this ID already exists");
-    case "LEASE_NOT_FOUND":
-      return new ApiError(code, "the lease doesn't exist, has expired or was revoked");
-    case "LEASE_FULL":
-      return new ApiError(code, "the lease already has the maximum number of keys");
-    case "TOO_MANY_LEASES":
-      return new ApiError(code, "the cluster has as many leases as limits.leasesMax allows");
-    case "QUOTA_EXCEEDED":
-      return new ApiError(code, "the request was rejected before, because of a quota");
     case "SEALING_KEY_REPLACED": {
       const why = "the cluster has replaced the key that the value was encrypted with";
       return new ApiError("SEALING_KEY_MISSING", `${why}; nothing was changed`);
     }
-    case "DEMOTED":
-      return new ApiError(code, "the store was demoted, and is read-only");
-    case "IMPORT_IN_PROGRESS":
-      return new ApiError(code, "an import from etcd is unfinished: finish or abandon it");
-    case "IMPORT_CONFLICT":
-      return new ApiError(code, "another import or another client has written to the store");
     case "IMPORT_INVALID":
       return new ApiError(code, `the changes don't follow from the store's revision ${revision}`);
     case "LOCKED":
@@ -197,11 +179,11 @@ export function rejectionOf(
       );
     case "WRONG_SHARD":
       return new ApiError("SHARD_UNAVAILABLE", "the key is on a shard that this node can't reach");
-    case "DUPLICATE_KEY":
-      return new ApiError(code, "two operations name the same key");
     case "REVISION_COMPACTED":
       return new ApiError(code, "the requested revision has been compacted", { revision });
     case "REVISION_IN_FUTURE":
       return new ApiError(code, `the store is at revision ${revision}`, { revision });
+    default:
+      return new ApiError(code, DETAILS[code]);
   }
 }

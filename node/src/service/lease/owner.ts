@@ -1,7 +1,6 @@
 /** Encodes and decodes `Lease.owner`: the creator's name, namespace and writable prefixes. */
 import { hash } from "node:crypto";
-import { creatorOf, withCreator } from "../../kv/index.ts";
-import { KeySet } from "./key-set.ts";
+import { creatorOf, KeySet, withCreator } from "../../kv/index.ts";
 
 /** Separates the prefixes from the name in a lease's owner string. No Latin-1 prefix has it. */
 const SEPARATOR = "\u241e";

@@ -6,8 +6,9 @@
  * attach a key that keeps its creator from renewing it. So a lease also stores the keys that
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
+
+import type { KeySet } from "../../kv/index.ts";
 import type { LeaseRow } from "../../replica/index.ts";
-import type { KeySet } from "./key-set.ts";
 import { decodeOwner } from "./owner.ts";
 
 /** A lease that a request uses, and the key that the request attaches to it, if any. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LineLimit, limitErrorLines } from "./logging-rate.ts";
+import { LineLimit } from "./logging-rate.ts";
 
 test("log lines beyond the rate limit are suppressed, and the next line reports their count", () => {
   const limit = new LineLimit(2);
@@ -8,19 +8,4 @@ test("log lines beyond the rate limit are suppressed, and the next line reports 
   assert.deepEqual([at(0), at(1), at(2), at(999)], [0, 0, null, null]);
   assert.deepEqual([at(1000), at(1001), at(1002)], [2, 0, null]);
   assert.equal(at(500), 1, "a clock that goes back opens a new window");
-});
-
-test("a flood of failed requests adds few error lines", () => {
-  const lines: object[] = [];
-  const log = limitErrorLines(
-    {
-      isLevelEnabled: () => true,
-      debug: () => undefined,
-      error: (fields) => lines.push(fields),
-    },
-    () => 0,
-  );
-  for (let i = 0; i < 1000; i += 1) log.error({ i }, "request failed");
-  assert.ok(lines.length >= 10 && lines.length < 1000, `${lines.length} lines`);
-  assert.deepEqual(lines[0], { i: 0, suppressed: 0 });
 });

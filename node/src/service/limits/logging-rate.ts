@@ -3,13 +3,6 @@
  * can't fill the disk.
  */
 
-/** The part of pino's logger that the APIs use. */
-export interface ApiLog {
-  isLevelEnabled(level: string): boolean;
-  debug(fields: object, message: string): void;
-  error(fields: object, message: string): void;
-}
-
 const WINDOW_MS = 1000;
 
 export class LineLimit {
@@ -18,7 +11,7 @@ export class LineLimit {
   #lines = 0;
   #suppressed = 0;
 
-  /** Creates a rate limiter for logging. @param linesMax the maximum lines per second */
+  /** @param linesMax the maximum lines per second */
   constructor(linesMax: number) {
     this.#linesMax = linesMax;
   }
@@ -38,20 +31,4 @@ export class LineLimit {
     this.#suppressed = 0;
     return suppressed;
   }
-}
-
-/** Maximum error lines per second. It's low because each line has a stack trace. */
-const ERROR_LINES_MAX = 10;
-
-/** Wraps a log so that it writes at most ten error lines per second. */
-export function limitErrorLines(log: ApiLog, nowMs: () => number): ApiLog {
-  const limit = new LineLimit(ERROR_LINES_MAX);
-  return {
-    isLevelEnabled: (level) => log.isLevelEnabled(level),
-    debug: (fields, message) => log.debug(fields, message),
-    error: (fields, message) => {
-      const suppressed = limit.admit(nowMs());
-      if (suppressed !== null) log.error({ ...fields, suppressed }, message);
-    },
-  };
 }

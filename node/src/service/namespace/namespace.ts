@@ -67,7 +67,7 @@ export class Namespace {
     return this.prefixed(key);
   }
 
-  /** Translates the start of a range. @throws ApiError KEY_TOO_LARGE */
+  /** @throws ApiError KEY_TOO_LARGE */
   toStart(start: Uint8Array, limits: LimitsConfig): Uint8Array {
     checkKeyLength(start, limits, this.prefix.length);
     return start.length === 0 ? this.#first : this.prefixed(start);

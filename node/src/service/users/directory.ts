@@ -125,7 +125,7 @@ function checkGrants({ users, roles }: Directory): void {
   checkLimit(size, GRANT_BYTES_MAX, "bytes of permissions, counted once for each user");
 }
 
-/** Encodes a directory. @throws ApiError TOO_MANY_USERS */
+/** @throws ApiError TOO_MANY_USERS */
 export function encodeDirectory(directory: Directory): Uint8Array {
   checkLimit(directory.users.length, ENTRIES_MAX, "users");
   checkLimit(directory.roles.length, ENTRIES_MAX, "roles");
@@ -144,7 +144,7 @@ export function encodeDirectory(directory: Directory): Uint8Array {
   });
 }
 
-/** Decodes a directory. @throws DecodeError */
+/** @throws DecodeError */
 export function decodeDirectory(encoded: Uint8Array): Directory {
   const directory = decode(directoryFormat, encoded);
   const stored = findRole(directory, RECORDS_ROLE)?.permissions[0]?.start;
@@ -187,14 +187,14 @@ export function findRole({ roles }: Directory, name: string): StoredRole | undef
   return roles.find((one) => one.name === name);
 }
 
-/** Returns a user. @throws ApiError USER_NOT_FOUND */
+/** @throws ApiError USER_NOT_FOUND */
 export function getUser(directory: Directory, name: string): StoredUser {
   const user = findUser(directory, name);
   if (user !== undefined) return user;
   throw new ApiError("USER_NOT_FOUND", `no user is named ${JSON.stringify(name)}`);
 }
 
-/** Returns a role. @throws ApiError ROLE_NOT_FOUND */
+/** @throws ApiError ROLE_NOT_FOUND */
 export function getRole(directory: Directory, name: string): StoredRole {
   const role = findRole(directory, name);
   if (role !== undefined) return role;
@@ -221,13 +221,13 @@ export function withUser(directory: Directory, user: StoredUser): Directory {
   return { ...directory, users };
 }
 
-/** Adds a user. @throws ApiError USER_EXISTS, or as `withUser` */
+/** @throws ApiError USER_EXISTS, or as `withUser` */
 export function withNewUser(directory: Directory, user: StoredUser): Directory {
   if (findUser(directory, user.name) === undefined) return withUser(directory, user);
   throw new ApiError("USER_EXISTS", `a user is already named ${JSON.stringify(user.name)}`);
 }
 
-/** Deletes a user. @throws ApiError USER_NOT_FOUND */
+/** @throws ApiError USER_NOT_FOUND */
 export function withoutUser(directory: Directory, name: string): Directory {
   const user = getUser(directory, name);
   return { ...directory, users: directory.users.filter((one) => one !== user) };

@@ -35,7 +35,7 @@ export function fromOrder(order: string): Uint8Array {
   return Buffer.from(order, "latin1");
 }
 
-/** Returns a REVISION_COMPACTED error. @param revision the oldest remaining revision */
+/** @param revision the oldest remaining revision */
 export function compacted(revision: number): ApiError {
   return new ApiError("REVISION_COMPACTED", `revisions before ${revision} are compacted`, {
     revision,

@@ -41,7 +41,7 @@ export class SortedChanges<T extends Event> {
   readonly #sorted: readonly { readonly change: T; readonly index: number }[];
   readonly #trees = new Map<Event["type"] | null, readonly [SegmentTree, SegmentTree]>();
 
-  /** Sorts changes by key. @param changes in the order in which they happened */
+  /** @param changes in the order in which they happened */
   constructor(changes: readonly T[]) {
     this.#changes = changes;
     this.#sorted = changes

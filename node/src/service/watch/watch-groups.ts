@@ -56,7 +56,7 @@ function slowest<T extends { readonly behind: number }>(items: T[]): T[] {
   return items.sort((a, b) => b.behind - a.behind).slice(0, WATCH_GROUPS_MAX);
 }
 
-/** Groups watches for a status report. @param lagOf how many writes a watch is behind */
+/** @param lagOf how many writes a watch is behind */
 export function groupWatches<M extends Member>(
   ranges: readonly Watched<M>[],
   lagOf: (member: M) => number,

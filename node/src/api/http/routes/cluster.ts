@@ -60,7 +60,7 @@ async function respondToWatches({ context, service, query }: OwnCall): Promise<R
 }
 
 async function respondToSecurity({ context, service, query }: OwnCall): Promise<Response> {
-  return jsonResponse(await service.security.members(context, scopeOf(query)));
+  return jsonResponse(await service.securityReport(context, scopeOf(query), null));
 }
 
 /** Maximum duration of a drain that ends automatically. */

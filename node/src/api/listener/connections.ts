@@ -7,9 +7,8 @@
  * displaces one of the client that has the most.
  */
 import type { Server, Socket } from "node:net";
-import type { Identity } from "../authorization.ts";
-import { clientKey } from "../context.ts";
-import { Groups } from "./groups.ts";
+import type { Identity } from "../../service/index.ts";
+import { clientKey, Groups } from "../../service/index.ts";
 
 /** The connection limit divided by this is reserved for unauthenticated connections. */
 const ANONYMOUS_DIVISOR = 16;
@@ -19,7 +18,6 @@ const ANONYMOUS_MIN = 32;
 export type FindBusy = () => ReadonlySet<Socket>;
 
 interface Connection {
-  readonly port: Port;
   /** The TCP socket, and later the TLS socket on top of it. */
   socket: Socket;
   readonly address: string;
@@ -31,20 +29,24 @@ interface Connection {
 }
 
 /** The connections of one listener. */
-class Port {
+export class Connections {
+  readonly #byEndpoints = new Map<string, Connection>();
+  readonly #bySocket = new WeakMap<Socket, Connection>();
   readonly #max: number;
   readonly #anonymousMin: number;
   readonly #findBusy: FindBusy;
   readonly #anonymous = new Groups<Connection>();
   readonly #owned = new Groups<Connection>();
 
-  constructor(max: number, findBusy: FindBusy) {
+  /** Limits a server's connections. Call it after its `connection` listeners are replaced. */
+  constructor(server: Server, max: number, findBusy: FindBusy) {
+    server.on("connection", (socket: Socket) => this.#accept(socket));
     this.#max = max;
     this.#anonymousMin = Math.min(max, Math.max(ANONYMOUS_MIN, Math.ceil(max / ANONYMOUS_DIVISOR)));
     this.#findBusy = findBusy;
   }
 
-  accept(connection: Connection): void {
+  #addAnonymous(connection: Connection): void {
     if (this.#anonymous.size >= Math.max(this.#anonymousMin, this.#max - this.#owned.size)) {
       const [oldest] = this.#anonymous.largest ?? [];
       if (oldest !== undefined) this.#close(oldest);
@@ -52,7 +54,7 @@ class Port {
     this.#anonymous.add(connection.address, connection);
   }
 
-  identify(connection: Connection, identity: Identity): void {
+  #identify(connection: Connection, identity: Identity): void {
     const { owner, address } = connection;
     const isFirst = connection.identity === null;
     const key = clientKey(identity);
@@ -67,12 +69,12 @@ class Port {
     // A proxy's connection serves several clients, and must not be closed because of one of them.
     const next = owner === null ? key : `shared by ${address}`;
     if (next === owner) return;
-    this.remove(connection);
+    this.#remove(connection);
     connection.owner = next;
     this.#owned.add(next, connection);
   }
 
-  remove(connection: Connection): void {
+  #remove(connection: Connection): void {
     if (connection.owner === null) this.#anonymous.delete(connection.address, connection);
     else this.#owned.delete(connection.owner, connection);
   }
@@ -95,31 +97,9 @@ class Port {
   }
 
   #close(connection: Connection): void {
-    this.remove(connection);
+    this.#remove(connection);
     connection.isClosed = true;
     connection.socket.destroy();
-  }
-}
-
-/** Returns a socket's addresses, the only public link from a TLS socket to its TCP socket. */
-function endpointsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
-  return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
-}
-
-export class Connections {
-  readonly #max: number;
-  readonly #byEndpoints = new Map<string, Connection>();
-  readonly #bySocket = new WeakMap<Socket, Connection>();
-
-  /** Creates a connection limiter. @param max the maximum number of connections on each port */
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  /** Limits the connections of a server. Call it after its `connection` listeners are replaced. */
-  limit(server: Server, findBusy: FindBusy): void {
-    const port = new Port(this.#max, findBusy);
-    server.on("connection", (socket: Socket) => this.#accept(port, socket));
   }
 
   /** Attributes a connection to an authenticated client. At the limit, it may close another. */
@@ -127,10 +107,10 @@ export class Connections {
     const connection = this.#bySocket.get(socket) ?? this.#adopt(socket);
     if (connection === undefined || connection.isClosed) return;
     if (connection.identity === identity && connection.owner !== null) return;
-    connection.port.identify(connection, identity);
+    this.#identify(connection, identity);
   }
 
-  #accept(port: Port, socket: Socket): void {
+  #accept(socket: Socket): void {
     const address = socket.remoteAddress;
     // A socket without a remote address has already been reset by the client.
     if (address === undefined || socket.destroyed) {
@@ -138,12 +118,12 @@ export class Connections {
       return;
     }
     const endpoints = endpointsOf(socket);
-    const connection = { port, socket, address, identity: null, owner: null, isClosed: false };
+    const connection = { socket, address, identity: null, owner: null, isClosed: false };
     this.#byEndpoints.set(endpoints, connection);
-    port.accept(connection);
+    this.#addAnonymous(connection);
     socket.once("close", () => {
       if (this.#byEndpoints.get(endpoints) === connection) this.#byEndpoints.delete(endpoints);
-      port.remove(connection);
+      this.#remove(connection);
       connection.isClosed = true;
     });
   }
@@ -155,4 +135,9 @@ export class Connections {
     this.#bySocket.set(socket, connection);
     return connection;
   }
+}
+
+/** Returns a socket's addresses, the only public link from a TLS socket to its TCP socket. */
+function endpointsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 }

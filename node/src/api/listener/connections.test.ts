@@ -5,10 +5,9 @@ import { test } from "node:test";
 import { Connections } from "./connections.ts";
 
 function listen(max: number) {
-  const connections = new Connections(max);
   const server = new EventEmitter();
   const busy = new Set<Socket>();
-  connections.limit(server as Server, () => busy);
+  const connections = new Connections(server as Server, max, () => busy);
   let remotePort = 0;
   const connect = (remoteAddress = "10.0.0.1"): Socket => {
     remotePort += 1;

@@ -4,15 +4,15 @@ import {
   covers,
   findInterval,
   fromBound,
-  type Interval,
-  type KeySpan,
   LAST,
   merged,
   overlapsAny,
   prefixInterval,
   toBound,
   toInterval,
-} from "../../kv/index.ts";
+} from "./shard/intervals.ts";
+import type { Interval } from "./shard/types.ts";
+import type { KeySpan } from "./types.ts";
 
 /** Maximum length of an encoded key set. Every lease stores one. */
 export const ENCODED_CHARS_MAX = 1024;
