@@ -143,3 +143,14 @@ test("a cancellation drops a proposal only if it hasn't been sent", async () => 
   table.expire(100, true);
   await Promise.all([sent, unsent]);
 });
+
+test("without a leader, proposals that have failed aren't kept in memory", async () => {
+  const table = new ProposalTable(limits, 0);
+  const [first, second] = [table.add(deadlineAt(10), encode), table.add(deadlineAt(20), encode)];
+  table.expire(10);
+  assert.equal(await endOf(first), "NO_LEADER");
+  assert.equal(table.hasParked, true);
+  table.expire(20);
+  assert.equal(await endOf(second), "NO_LEADER");
+  assert.equal(table.hasParked, false);
+});

@@ -177,6 +177,8 @@ export class ProposalTable {
       const isOver = routedTerm === null ? deadline.hasPassedAt(nowMs) : deadline.endsAtMs <= nowMs;
       if (isOver) this.#expireOne(proposal, hasLeader);
     }
+    // Without a leader, nothing else removes them, and no limit counts their bytes anymore.
+    this.#parked = this.#parked.filter(({ sequence }) => this.#pending.get(sequence));
   }
 
   /** Fails unsent proposals with `code`, and sent ones with OUTCOME_UNKNOWN. */
