@@ -109,8 +109,11 @@ export class Deadline {
     return new Deadline(this.#clock, timeoutMs, { cancellation: this.#cancellation });
   }
 
-  /** Returns a new deadline for cleanup, which goes on after the client has left. */
-  detached(timeoutMs: number): Deadline {
+  /**
+   * Returns a deadline for work that goes on after the client has left, such as cleanup.
+   * @param timeoutMs default: until the time of this deadline
+   */
+  detached(timeoutMs: number = this.endsAtMs - this.#clock.monotonicMs()): Deadline {
     return new Deadline(this.#clock, timeoutMs);
   }
 

@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { makeApi } from "../../testing/api/http/api.ts";
 import { Cancellation, Deadline } from "../replica/index.ts";
 import { realRuntime } from "../runtime/index.ts";
+import { RANGE_WRITES_MAX } from "./kv/proposer.ts";
 import { LONG_READ_BYTES } from "./replica/client-port.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
 
@@ -101,4 +102,20 @@ test("a transaction stops scanning when its client has left", async (t) => {
   });
   await assert.rejects(running, LATE);
   assert.equal(mock.callCount(), 1);
+});
+
+test("a client can't skip the delay after RANGE_TOO_LARGE by leaving", async (t) => {
+  const { service, memory, next, cancellation } = await open(t);
+  let nowMs = 0;
+  const after = t.mock.fn((_ms: number, task: () => void) => realRuntime.after(0, task));
+  const deadline = new Deadline({ after, monotonicMs: () => nowMs }, TIMEOUT_MS, { cancellation });
+  t.mock.method(memory, "propose", async () => {
+    nowMs += 100;
+    cancellation.cancel();
+    return { type: "failed", code: "RANGE_TOO_LARGE", revision: 1, current: 0 };
+  });
+  const write = { type: "deleteRange", ...range, keysMax: 1, bytesMax: 1 } as const;
+  const deleting = service.keys.write({ ...next(), deadline }, write);
+  await assert.rejects(deleting, { code: "RANGE_TOO_LARGE" });
+  assert.equal(after.mock.calls[0]?.arguments[0], RANGE_WRITES_MAX * 100);
 });

@@ -157,13 +157,14 @@ export class Proposer {
     if (!scansRange(command)) return this.#enqueue(port, command);
     const { identity, deadline } = port.context;
     return this.#rangeWrites.run({ identity, deadline, shards: port.shards }, async () => {
-      const { leftMs } = deadline;
+      const timer = deadline.detached();
+      const { leftMs } = timer;
       const proposed = await this.#enqueue(port, command);
       const { result } = proposed;
       // Delay a RANGE_TOO_LARGE error, so that the client can't repeat the costly scan nonstop.
       if (result.type === "failed" && result.code === "RANGE_TOO_LARGE") {
-        const tookMs = leftMs - deadline.leftMs;
-        await deadline.detached(deadline.leftMs / 2).sleep(RANGE_WRITES_MAX * tookMs);
+        const tookMs = leftMs - timer.leftMs;
+        await timer.within(timer.leftMs / 2).sleep(RANGE_WRITES_MAX * tookMs);
       }
       return proposed;
     });
