@@ -35,7 +35,7 @@ const BACKOFF_FACTOR = 4;
 const BACKOFF_MS_MAX = 5000;
 /** Extra wait after a deadline, so that the remote node can send its more precise error. */
 const DEADLINE_GRACE_MS = 2 * TICK_MS;
-/** The feature version from which all members understand the call `cancel`. */
+/** The feature version from which a member understands the call `cancel`. */
 const CANCEL_VERSION = 2;
 const UNSENT = { code: "DEADLINE_EXCEEDED", message: "the deadline passed before it was asked" };
 /** Maximum proposals that ended with OUTCOME_UNKNOWN and can still get a late response. */
@@ -179,10 +179,10 @@ export class Link {
       ids.push(id);
     }
     if (ids.length === 0) return;
-    const { runtime, driver } = this.#options;
-    if (driver().position().state.settings.featureVersion < CANCEL_VERSION) return;
+    // This shard's own version proves nothing: a new shard raises it before it joins its store.
+    if ((this.report?.announcement.featureVersion ?? 0) < CANCEL_VERSION) return;
     this.#abandon("the client has left", (one) => one.isCanceled && !isChange(one.method));
-    const deadline = new Deadline(runtime, BACKGROUND_MS);
+    const deadline = new Deadline(this.#options.runtime, BACKGROUND_MS);
     this.call("cancel", ids, { deadline, minIndex: 0 }).catch(tolerate);
   }
 

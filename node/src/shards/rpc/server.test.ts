@@ -28,13 +28,20 @@ test("a call's time in transit counts against its deadline", async (t) => {
 });
 
 for (const featureVersion of [1, 2]) {
-  test(`a cancellation is ${featureVersion === 1 ? "not " : ""}sent at feature version ${featureVersion}`, async (t) => {
+  test(`a cancellation is ${featureVersion === 1 ? "not " : ""}sent to a member with feature version ${featureVersion}`, async (t) => {
     const store = await MemoryShards.start();
+    // A shard that was created during an upgrade has a higher version than the rest of its store.
     const { replica } = store.at(0);
     t.mock.method(replica, "position", () => {
       const { raft, state } = replica.status();
-      return { raft, state: { ...state, settings: { ...state.settings, featureVersion } } };
+      return { raft, state: { ...state, settings: { ...state.settings, featureVersion: 2 } } };
     });
+    const link = store.at(0).shards.topology.shards[1]?.links[0] ?? assert.fail();
+    const report = {
+      ...link.report,
+      announcement: { ...link.report?.announcement, featureVersion },
+    };
+    Object.defineProperty(link, "report", { get: () => report, set: () => undefined });
     const { cancellation, served } = await callShard(t, store);
     cancellation.cancel();
     await store.run(sleep(store.runtime, 100));
