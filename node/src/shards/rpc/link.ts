@@ -181,7 +181,9 @@ export class Link {
     if (ids.length === 0) return;
     // This shard's own version proves nothing: a new shard raises it before it joins its store.
     if ((this.report?.announcement.featureVersion ?? 0) < CANCEL_VERSION) return;
-    this.#abandon("the client has left", (one) => one.isCanceled && !isChange(one.method));
+    // Preparing a part costs as much as a write, so its client's limits must go on counting it.
+    const writes = (method: Method): boolean => isChange(method) || method === "prepare";
+    this.#abandon("the client has left", (one) => one.isCanceled && !writes(one.method));
     const deadline = new Deadline(this.#options.runtime, BACKGROUND_MS);
     this.call("cancel", ids, { deadline, minIndex: 0 }).catch(tolerate);
   }

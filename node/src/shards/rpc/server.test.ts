@@ -1,7 +1,9 @@
 /** Tests that a request's deadline and cancellation reach the shard that serves it. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { deleteRange, spanOf } from "../../../testing/shards/commands.ts";
 import { MemoryShards } from "../../../testing/shards/memory-shards.ts";
+import type { Command } from "../../kv/index.ts";
 import { Cancellation, Deadline, sleep, tolerate } from "../../replica/index.ts";
 
 /** Sends a call that hangs at shard 1, and returns its deadlines at both ends. */
@@ -48,3 +50,24 @@ for (const featureVersion of [1, 2]) {
     assert.equal(served.isCanceled, featureVersion === 2);
   });
 }
+
+test("a write to several shards stays in flight while a leader has its part, even without a client", async (t) => {
+  const store = await MemoryShards.start();
+  const { port } = store.at(1);
+  const propose = port.propose.bind(port);
+  const cancellation = new Cancellation();
+  const events: string[] = [];
+  t.mock.method(port, "propose", async (command: Command, deadline: Deadline) => {
+    const result = await propose(command, deadline);
+    if (cancellation.isCanceled || !JSON.stringify(command).includes('"prepare"')) return result;
+    cancellation.cancel();
+    await sleep(store.runtime, 300);
+    events.push("prepared");
+    return result;
+  });
+  const request = { ranges: [spanOf("0/..10")], access: "write", writer: null } as const;
+  const deadline = new Deadline(store.runtime, 5000, { cancellation });
+  const writing = store.at(0).shards.port(request).propose(deleteRange("0/", "10"), deadline);
+  await store.run(writing.catch(tolerate).then(() => events.push("ended")));
+  assert.deepEqual(events, ["prepared", "ended"]);
+});
