@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deadlineAt } from "../../testing/replica/deadline.ts";
 import { realRuntime } from "../runtime/index.ts";
-import { Cancellation, Deadline, sharedInTurn } from "./deadline.ts";
+import { Cancellation, Deadline } from "./deadline.ts";
+import { sharedInTurn } from "./requests/shared-calls.ts";
 
 test("a step ends no later than its request, and only cleanup outlives the client", () => {
   const cancellation = new Cancellation();
@@ -42,4 +43,15 @@ test("a shared call goes on until its last client has left", async () => {
   assert.equal(second.isCanceled, false);
   clients[1].cancel();
   assert.equal(second.isCanceled, true);
+});
+
+test("a request doesn't wait for a shared call after its client has left", async () => {
+  const barrier = Promise.withResolvers<string>();
+  const call = sharedInTurn(realRuntime, () => barrier.promise);
+  const client = new Cancellation();
+  const [leaving, staying] = [call(deadlineAt(1001, client)), call(deadlineAt(1002))];
+  client.cancel();
+  await assert.rejects(leaving, { code: "DEADLINE_EXCEEDED" });
+  barrier.resolve("passed");
+  assert.equal(await staying, "passed");
 });

@@ -160,38 +160,6 @@ export class Deadline {
   }
 }
 
-/** Requests share a call only if their deadlines lie in the same interval of this length. */
-const SHARED_INTERVAL_MS = 25;
-
-/** Returns a number that is the same for the requests that may share a call. */
-export function sharingKeyOf({ endsAtMs }: Deadline): number {
-  return Math.ceil(endsAtMs / SHARED_INTERVAL_MS);
-}
-
-/**
- * Returns a function that makes one call, such as a read barrier, for all requests that arrive in
- * one turn of the event loop with a similar deadline.
- */
-export function sharedInTurn<T>(
-  runtime: Pick<Runtime, "defer">,
-  call: (deadline: Deadline) => Promise<T>,
-): (deadline: Deadline) => Promise<T> {
-  const groups = new Map<number, { readonly others: Deadline[]; readonly result: Promise<T> }>();
-  return (deadline) => {
-    const key = sharingKeyOf(deadline);
-    const group = groups.get(key);
-    group?.others.push(deadline);
-    if (group !== undefined) return group.result;
-    const others: Deadline[] = [];
-    const result = nextTurn(runtime).then(() => {
-      groups.delete(key);
-      return call(deadline.sharedWith(others));
-    });
-    groups.set(key, { others, result });
-    return result;
-  };
-}
-
 /** Waits for the next turn of the event loop. */
 export function nextTurn(runtime: Pick<Runtime, "defer">): Promise<void> {
   return new Promise((resolve) => runtime.defer(resolve));

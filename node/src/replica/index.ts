@@ -28,7 +28,7 @@ export type {
   StaleLimit,
   StateAge,
 } from "./data-port.ts";
-export { Cancellation, Deadline, nextTurn, sharedInTurn, sharingKeyOf } from "./deadline.ts";
+export { Cancellation, Deadline, nextTurn } from "./deadline.ts";
 export type { ReplicaOptions } from "./options.ts";
 export type {
   AdminOutcome,
@@ -76,6 +76,7 @@ export type {
 } from "./ports.ts";
 export { Replica } from "./replica.ts";
 export { LateOutcomes } from "./requests/late-outcomes.ts";
+export { callForAll, sharedInTurn, sharingKeyOf } from "./requests/shared-calls.ts";
 export type {
   EventsResult,
   GetResult,

@@ -10,7 +10,7 @@ import type {
   ReplicaService,
   Runtime,
 } from "../../replica/index.ts";
-import { nextTurn, sharingKeyOf } from "../../replica/index.ts";
+import { callForAll, nextTurn, sharingKeyOf } from "../../replica/index.ts";
 import { currentOwner, onBehalfOf, type TaskOwner, type TaskQueue } from "../limits/scheduler.ts";
 
 interface PendingGet {
@@ -104,11 +104,9 @@ export class ReadBatcher {
   }
 
   async #serve(waiters: readonly PendingGet[]): Promise<void> {
-    const [first, ...others] = waiters.map(({ deadline }) => deadline);
-    if (first === undefined) return;
     this.#waiting += waiters.length;
     try {
-      await this.#replica.readBarrier(first.sharedWith(others));
+      await callForAll(this.#runtime, waiters, (deadline) => this.#replica.readBarrier(deadline));
     } finally {
       this.#waiting -= waiters.length;
     }
