@@ -135,9 +135,12 @@ export class MemberQueries {
       if (!isRequest(request)) throw new Error(`invalid parameters for the query ${name}`);
       return respond(node, request);
     });
-    return async (to, request, { leftMs }) => {
+    return async (to, request, deadline) => {
+      const { leftMs } = deadline;
       if (leftMs === 0) throw new Error("the deadline passed before it was asked");
-      const response = decode(await this.#peers.send(to, encode({ name, request }), leftMs));
+      const bytes = await deadline.race(this.#peers.send(to, encode({ name, request }), leftMs));
+      if (bytes === null) throw new Error("it didn't respond in time");
+      const response = decode(bytes);
       if (!isResponse(response)) throw new Error("it responded with an invalid document");
       return response;
     };
