@@ -214,7 +214,7 @@ export class ShardAdmin {
       const dedicated = dedicate(map, goal, isDedicated);
       if (JSON.stringify(goal) === JSON.stringify(map.goal)) return { dedicated };
       checkMove(map, goal);
-      await this.#checkTarget(interval, to);
+      await this.#checkTarget(interval, to, deadline);
       return { goal, dedicated };
     });
   }
@@ -276,12 +276,12 @@ export class ShardAdmin {
     }
   }
 
-  async #checkTarget(interval: Interval, to: number): Promise<void> {
+  async #checkTarget(interval: Interval, to: number, deadline: Deadline): Promise<void> {
     const topology = this.#topology;
     const shards = topology.membersOf(topology.holders(interval) | (1 << to));
     const down = shards.find(({ isDown }) => isDown);
     if (down !== undefined) throw down.unavailable();
-    const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
+    const surveys = await Promise.all(shards.map((shard) => survey(topology, shard, deadline)));
     const target = surveys.find(({ shard }) => shard === to);
     if (target === undefined || surveys.length === 1) return;
     const bytes = surveys.reduce(

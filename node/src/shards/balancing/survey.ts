@@ -8,7 +8,7 @@ import {
   type Size,
   type Tenure,
 } from "../../kv/index.ts";
-import { tolerate } from "../../replica/index.ts";
+import { type Deadline, tolerate } from "../../replica/index.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { Census } from "../rpc/calls.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
@@ -30,18 +30,19 @@ export interface Survey extends Census {
   readonly freeBytes: number;
 }
 
-export async function survey(topology: Topology, shard: ShardClient): Promise<Survey> {
+export async function survey(
+  topology: Topology,
+  shard: ShardClient,
+  deadline: Deadline = topology.deadline(SURVEY_MS),
+): Promise<Survey> {
+  const patience = deadline.within(SURVEY_MS);
   const links = shard.isDown ? [] : shard.links.filter(({ report }) => report !== null);
   const free = links.map(({ report }) => report?.freeBytes ?? 0);
   const before = stateOf(shard);
   const [census, ...loads] = await Promise.all([
-    shard.isDown
-      ? null
-      : shard.callLeader("census", null, topology.deadline(SURVEY_MS)).catch(tolerate),
+    shard.isDown ? null : shard.callLeader("census", null, patience).catch(tolerate),
     ...links.map((link) =>
-      link
-        .call("load", null, { deadline: topology.deadline(SURVEY_MS), minIndex: 0 })
-        .catch(tolerate),
+      link.call("load", null, { deadline: patience, minIndex: 0 }).catch(tolerate),
     ),
   ]);
   const state = stateOf(shard);
