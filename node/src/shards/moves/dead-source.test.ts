@@ -71,6 +71,25 @@ test("a dead source's moved keys count once toward a quota, also after a later m
   assert.deepEqual(shards.usage, [{ keys: 1, bytes: 0 }]);
 });
 
+test("a write may use a dead shard's last usage only if it doesn't need that shard", async () => {
+  const store = await MemoryShards.start();
+  const { shards } = store.at(0);
+  store.at(1).stop();
+  await until(store, () => shards.topology.shards[1]?.isDown === true);
+  const refresh = (needed: number) =>
+    store.run(
+      shards.refreshUsage({
+        prefixes: [bytes("")],
+        flushes: false,
+        shards: needed,
+        deadline: store.deadline(),
+      }),
+    );
+  await refresh(0b100);
+  for (const needed of [0b010, 0])
+    await assert.rejects(refresh(needed), { code: "SHARD_UNAVAILABLE" });
+});
+
 test("a read waits for a range's next owner, although a dead former owner still claims it", async () => {
   const store = await MemoryShards.start();
   const { topology, admin } = store.at(0).shards;
