@@ -22,7 +22,7 @@ const REQUIRED: readonly string[] = [
   ]),
 ];
 
-function configWith(flags: readonly string[], tuning = {}): ReturnType<typeof loadConfig> {
+export function configWith(flags: readonly string[], tuning = {}): ReturnType<typeof loadConfig> {
   return loadConfig({
     argv: [...REQUIRED, ...flags],
     tuning,

@@ -64,7 +64,11 @@ class Socket implements Channel {
 
   #transmit(frame: Uint8Array | null): void {
     this.#inFlight.push(frame);
-    this.#network.queue.schedule(this.#network.delayUs(), () => this.#deliver(1));
+    const delayUs = this.#network.delayBetweenUs(
+      this.#process.host,
+      (this.peer ?? this).#process.host,
+    );
+    this.#network.queue.schedule(delayUs, () => this.#deliver(1));
   }
 
   #deliver(count: number): void {

@@ -77,7 +77,7 @@ export function requestIdOf(command: Command): string | null {
 }
 
 /** Returns the ID of the request that a part belongs to, or null if only another part tells it. */
-export function requestIdOfPart({ bytesMax, writes }: Part): string | null {
+function requestIdOfPart({ bytesMax, writes }: Part): string | null {
   const put = writes.map(({ write }) => write).find((write) => write.type === "put");
   if (put !== undefined) return toBound(put.value.subarray(0, ID_BYTES));
   return bytesMax < 2 * BYTES_MAX_BASE ? toId(bytesMax - BYTES_MAX_BASE) : null;
@@ -102,7 +102,7 @@ export class Oracle {
   /** The highest revision that any shard has committed. No response so far had a higher one. */
   revision = 1;
   /** The request behind each attempt to write to several shards. */
-  readonly attempts: Map<number, string> = new Map();
+  readonly #attempts: Map<number, string> = new Map();
   /** The highest compaction revision of any shard. */
   compactRevision = 0;
   /** The live leases: their grant is committed, and their end isn't. */
@@ -186,6 +186,16 @@ export class Oracle {
   /** Records a write before its first attempt. */
   started(id: string, command: Command): void {
     this.#requests.set(id, { command, floor: this.revision });
+  }
+
+  /** Returns the ID of the request that a command would decide, or null. */
+  requestDecidedBy(command: Command): string | null {
+    if (command.type !== "shard" || !("part" in command.step)) return requestIdOf(command);
+    const attempts = this.#attempts;
+    const { type, id, part } = command.step;
+    const requestId = attempts.get(id) ?? requestIdOfPart(part);
+    if (requestId !== null) attempts.set(id, requestId);
+    return type === "commit" ? requestId : null;
   }
 
   isDecided(id: string): boolean {

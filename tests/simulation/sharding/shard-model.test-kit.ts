@@ -37,12 +37,19 @@ import { sameRecord } from "../checks/model.test-kit.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
 import type { Found } from "../simulator/machine.test-kit.ts";
 import type { KvModule } from "../system.test-kit.ts";
-import { KEYS, type Oracle, PROPERTIES, requestIdOf, requestIdOfPart } from "./oracle.test-kit.ts";
+import { KEYS, type Oracle, PROPERTIES } from "./oracle.test-kit.ts";
+
+/** What a model reports to. Only an oracle that checks each commit at once needs the optional part. */
+export type ModelOracle = Pick<
+  Oracle,
+  "revision" | "compactRevision" | "changed" | "granted" | "ended"
+> &
+  Partial<Pick<Oracle, "requestDecidedBy" | "decided" | "expired" | "handOver" | "close">>;
 
 export interface ShardModelOptions {
   readonly shard: number;
   readonly kv: KvModule;
-  readonly oracle: Oracle;
+  readonly oracle: ModelOracle;
   readonly onStep: (step: ShardStep, hasSucceeded: boolean) => void;
 }
 
@@ -135,7 +142,7 @@ export class ShardModel implements StateView, EffectSink {
     Object.assign(this, { index, term, timestampMs });
     const plain = unstamped(command);
     const step = plain.type === "shard" ? plain.step : null;
-    const requestId = this.#requestIdOf(plain);
+    const requestId = oracle.requestDecidedBy?.(plain) ?? null;
     const { revision, settings } = this;
     this.#isWrite = requestId !== null || step?.type === "finish";
     this.#endedLease = null;
@@ -145,14 +152,14 @@ export class ShardModel implements StateView, EffectSink {
     // A commit that fails decides nothing, because its coordinator may start over.
     const isOpen = result.type === "failed" && (step !== null || NO_DECISION.includes(result.code));
     if (requestId !== null && !isOpen && result.type !== "repeated")
-      oracle.decided(requestId, result);
+      oracle.decided?.(requestId, result);
     if (this.#endedLease !== null)
       oracle.ended(this.#endedLease, this.revision, this.revision > revision);
     const move = settings.sharding?.incoming?.move;
     if (move !== undefined && this.settings.sharding?.adopted === move.id) {
-      oracle.handOver(move.from, move, this.revision);
+      oracle.handOver?.(move.from, move, this.revision);
     }
-    for (const tenure of this.settings.sharding?.owned ?? []) oracle.close(tenure, this.revision);
+    for (const tenure of this.settings.sharding?.owned ?? []) oracle.close?.(tenure, this.revision);
     if (step !== null) onStep(step, result.type !== "failed");
     return result;
   }
@@ -160,7 +167,7 @@ export class ShardModel implements StateView, EffectSink {
   /** Compares a member's records with the model, including those that its shard doesn't own. */
   checkState({ reader, who }: Omit<Found, "summary">): void {
     const { index } = reader.position();
-    for (const key of KEYS) {
+    for (const key of new Set([...KEYS, ...this.#writes.map((one) => one.key)])) {
       const expected = this.#writes.findLast(
         (one) => one.key === key && one.index <= index,
       )?.record;
@@ -236,7 +243,7 @@ export class ShardModel implements StateView, EffectSink {
     for (const [id, { atMs }] of [...this.#marks].slice(0, EXPIRED_PER_WRITE_MAX)) {
       if (this.#clockMs - atMs <= IDEMPOTENCY_LIMITS.recordMsMax) break;
       this.#marks.delete(id);
-      this.#options.oracle.expired.add(id);
+      this.#options.oracle.expired?.add(id);
     }
     const atMs = Math.min(this.#clockMs, mark.atMs ?? this.#clockMs);
     this.#marks.set(toBound(mark.id), { number: this.#marked, atMs });
@@ -270,7 +277,7 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   storeUsers(): void {
-    throw new Error("this model has no users");
+    // No command reads the users, and their version is in the settings.
   }
 
   dropPart(id: number): void {
@@ -283,16 +290,6 @@ export class ShardModel implements StateView, EffectSink {
 
   dequeue(shard: number, revision: number): void {
     this.queued.delete(`${shard} ${revision}`);
-  }
-
-  /** Returns the ID of the request that a command would decide, or null. */
-  #requestIdOf(command: Command): string | null {
-    if (command.type !== "shard" || !("part" in command.step)) return requestIdOf(command);
-    const { attempts } = this.#options.oracle;
-    const { type, id, part } = command.step;
-    const requestId = attempts.get(id) ?? requestIdOfPart(part);
-    if (requestId !== null) attempts.set(id, requestId);
-    return type === "commit" ? requestId : null;
   }
 
   #change(bytes: Uint8Array, revision: Revision, record: KvRecord | undefined): void {
@@ -308,9 +305,12 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   #rows(isWanted: (key: string) => boolean): Rows {
-    return KEYS.filter(isWanted).flatMap((key) => {
-      const record = this.#records.get(key);
-      return record === undefined ? [] : [{ key: fromBound(key), record }];
-    });
+    return [...this.#records.keys()]
+      .filter(isWanted)
+      .sort()
+      .flatMap((key) => {
+        const record = this.#records.get(key);
+        return record === undefined ? [] : [{ key: fromBound(key), record }];
+      });
   }
 }

@@ -116,7 +116,10 @@ export class Shard {
         random: random.fork(name),
         clusterId: this.#clusterId,
         checkState: (found) => this.model.checkState(found),
-        createShards: (nodeProcess) => this.#createShards(machine, nodeProcess),
+        createLayers: (nodeProcess) => {
+          const shards = this.#createShards(machine, nodeProcess);
+          return { shards, onApplied: () => shards.onApplied(), start: () => shards.start() };
+        },
         watchOf: (id) => checkerOf(facts, id),
         violated: world.failed,
       });

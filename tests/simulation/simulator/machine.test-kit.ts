@@ -11,7 +11,13 @@ import {
   type NodeId,
   toIncarnation,
 } from "../../../node/src/raft/index.ts";
-import type { ReplicaOptions, StateReader, StateSummary } from "../../../node/src/replica/index.ts";
+import type {
+  ReplicaOptions,
+  StateReader,
+  StateSummary,
+  UsageMeter,
+} from "../../../node/src/replica/index.ts";
+import type { ReplicaObserver } from "../../../node/src/replica/ports.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
 import type { StorageOptions } from "../../../node/src/storage/options.ts";
 import { noKeys } from "../../../node/testing/replica/replica.ts";
@@ -66,6 +72,13 @@ export function checkState({ reader, summary, who }: Found, model: Model, random
 /** The state of a simulated machine. "rejected": its process rejected the disk at startup. */
 export type MachineState = "blank" | "down" | "up" | "rejected";
 
+/** What a process runs above its replica. */
+export interface UpperLayers extends Pick<ReplicaObserver, "onApplied"> {
+  readonly shards: Shards | null;
+  /** Called when the replica has started. */
+  start(): void;
+}
+
 export interface MachineOptions {
   readonly name: string;
   readonly clusterId: ClusterId;
@@ -80,11 +93,13 @@ export interface MachineOptions {
   readonly storage?: Partial<StorageOptions>;
   readonly diskUs: number;
   readonly clockSkew: number;
+  /** Returns what the monotonic clock of a new process shows. Default: 0. */
+  readonly clockOriginMs?: () => number;
   readonly wipedKeepTheirId: boolean;
   /** Checks the stored state that a starting node reads from an undamaged disk. */
   readonly checkState: (found: Found, random: Random) => void;
-  /** Creates the node's router and shard logic. Set only in a sharded store. */
-  readonly createShards?: (nodeProcess: NodeProcess) => Shards;
+  /** Creates the node's sharding layer or its service. */
+  readonly createLayers?: (nodeProcess: NodeProcess, meter: UsageMeter) => UpperLayers;
   readonly archiving: Archiving | null;
   readonly watchOf: (id: NodeId) => MemberChecker;
   /** Reports a violated property, which ends the run. */
@@ -92,6 +107,8 @@ export interface MachineOptions {
 }
 
 const ORIGIN_MAX = 2 ** 48 - 1;
+/** The time at which a simulation starts, in ms since 1970. */
+export const EPOCH_MS = 1_800_000_000_000;
 
 export class Machine {
   readonly name: string;
@@ -127,6 +144,10 @@ export class Machine {
   }
   get nodeProcess(): NodeProcess | null {
     return this.#nodeProcess;
+  }
+  /** How far the machine's wall clock is ahead of the simulated time. */
+  get wallOriginMs(): number {
+    return EPOCH_MS + this.#wallOffsetMs;
   }
   get disk(): Disk {
     return this.#disk;
@@ -180,7 +201,8 @@ export class Machine {
       random: random.fork(`life ${queue.nowUs}`),
       watch: this.#setup.watchOf(this.#nodeId),
       clockRate: this.#clockRate,
-      wallMs: () => 1_800_000_000_000 + Math.floor(queue.nowUs / 1000) + this.#wallOffsetMs,
+      clockOriginMs: this.#setup.clockOriginMs?.(),
+      wallMs: () => this.wallOriginMs + Math.floor(queue.nowUs / 1000),
       failed: (error) => this.#failed(error),
     });
     this.#nodeProcess = nodeProcess;
@@ -262,18 +284,18 @@ export class Machine {
     const { random, network, options, coverage } = this.#setup;
     const system = this.#system;
     const origin = random.integer(0, ORIGIN_MAX);
-    const { storage, recovered } = this.#disk.open({ nodeProcess, origin, system });
+    const { storage, meter, recovered } = this.#disk.open({ nodeProcess, origin, system });
     nodeProcess.watch.restarted(recovered, origin);
     const who = `node ${recovered.identity.nodeId}`;
     const found = { reader: storage.reader, summary: recovered.summary, who };
     if (!this.hasRot) this.#setup.checkState(found, random.fork(`state ${nodeProcess.startedUs}`));
     coverage.count("states checked after a start");
     const transport = network.plugIn(nodeProcess);
-    const shards = this.#setup.createShards?.(nodeProcess);
+    const layers = this.#setup.createLayers?.(nodeProcess, meter);
     const observed = observeStorage(storage, { watch: nodeProcess.watch, coverage, network });
     const archived = this.#setup.archiving?.attach(nodeProcess, this.#setup.clusterId, observed);
     nodeProcess.replica = new system.replica.Replica({
-      ...(shards && { otherShards: shards }),
+      ...(layers?.shards && { otherShards: layers.shards }),
       options: { ...options, origin },
       recovered,
       storage: observed,
@@ -285,9 +307,9 @@ export class Machine {
         onDiverged: (divergence) => this.#diverged(divergence),
         onRolledBack: (message) =>
           this.#setup.violated(new Violation("no stop without a rollback", `${who}: ${message}`)),
-        onApplied: (_revision, changes) => {
+        onApplied: (revision, changes) => {
           coverage.count(changes ? "applies in the overlay" : "applies in the writer thread");
-          shards?.onApplied();
+          layers?.onApplied(revision, changes);
         },
         onHashesDiffer: () => undefined,
         onPendingChanges: () => coverage.count("changes that wait for members"),
@@ -298,7 +320,7 @@ export class Machine {
       ...archived?.setup,
     });
     nodeProcess.replica.start();
-    shards?.start();
+    layers?.start();
     archived?.start(nodeProcess.replica);
   }
 

@@ -118,6 +118,8 @@ export class Nemesis {
         return this.#split();
       case "oneWay":
         return this.#oneWay(this.#leaderOr(machine));
+      case "slowLinks":
+        return this.#slowLinks(machine);
       case "storm":
         return this.#storm();
       case "clockJump":
@@ -216,6 +218,21 @@ export class Nemesis {
       for (const [a, b] of pairs) network.unblock(a, b);
     });
     return pairs.length > 0;
+  }
+
+  /** Delays most of a machine's links, each direction by itself. */
+  #slowLinks({ name }: Machine): boolean {
+    const { machines, network, queue, random } = this.#options;
+    const [lagUs, forUs] = [random.pick([30_000, 120_000, 400_000]), random.exponential(2_000_000)];
+    const links = machines.flatMap((other) => [
+      { from: name, to: other.name },
+      { from: other.name, to: name },
+    ]);
+    for (const { from, to } of links.filter(() => random.chance(0.7))) {
+      network.slowDown(from, to, lagUs);
+      queue.schedule(forUs, () => network.slowDown(from, to, 0));
+    }
+    return true;
   }
 
   #storm(): boolean {

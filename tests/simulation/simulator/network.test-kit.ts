@@ -206,6 +206,8 @@ export class Network {
   readonly #endpoints = new Map<string, Endpoint>();
   /** The blocked links, each as the host names `from>to`. */
   readonly #blocked = new Set<string>();
+  /** The extra delay of the slow links, by `from>to`. */
+  readonly #lagsUs = new Map<string, number>();
   /** For each pair of processes, the delivery time of the last frame that must stay in order. */
   readonly #lastInOrder = new Map<string, number>();
   readonly #lastUnreachable = new Map<string, number>();
@@ -249,7 +251,13 @@ export class Network {
     this.#blocked.delete(`${from}>${to}`);
   }
 
+  /** Sets the extra delay of a link in one direction. */
+  slowDown(from: string, to: string, lagUs: number): void {
+    this.#lagsUs.set(`${from}>${to}`, lagUs);
+  }
+
   heal(): void {
+    this.#lagsUs.clear();
     this.#blocked.clear();
   }
 
@@ -267,6 +275,12 @@ export class Network {
 
   reaches(from: Endpoint, to: { host: string; nodeId: NodeId }): boolean {
     return this.find(to.host, to.nodeId) !== null && !this.isBlocked(from.station.host, to.host);
+  }
+
+  /** Draws the delay of a message on a link that may be slow. */
+  delayBetweenUs(from: string, to: string): number {
+    const lagUs = this.#lagsUs.size === 0 ? 0 : (this.#lagsUs.get(`${from}>${to}`) ?? 0);
+    return lagUs + this.delayUs();
   }
 
   delayUs(): number {
@@ -291,7 +305,8 @@ export class Network {
     if (this.random.chance(this.conditions.loss)) {
       this.coverage.count("messages lost");
     } else {
-      this.queue.schedule(this.delayUs(), () => this.#deliver(from, to, frame));
+      const delayUs = this.delayBetweenUs(from.station.host, to.host);
+      this.queue.schedule(delayUs, () => this.#deliver(from, to, frame));
     }
     if (!this.random.chance(this.conditions.duplication)) return;
     this.coverage.count("messages doubled");
@@ -304,7 +319,7 @@ export class Network {
     const receiver = this.find(to.host, to.nodeId);
     const pair = `${sender.host}>${to.host}`;
     const earliest = this.#lastInOrder.get(pair) ?? 0;
-    const at = Math.max(earliest, this.queue.nowUs + this.delayUs());
+    const at = Math.max(earliest, this.queue.nowUs + this.delayBetweenUs(sender.host, to.host));
     this.#lastInOrder.set(pair, at);
     // Drops the frame, as after a queue overflow or a broken connection.
     if (this.random.chance(this.conditions.loss * 0.2)) {

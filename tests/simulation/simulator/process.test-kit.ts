@@ -28,6 +28,8 @@ export interface NodeProcessOptions<Watch extends ProcessWatch> {
   readonly watch: Watch;
   /** The speed of this machine's clock, where 1 is true time. */
   readonly clockRate: number;
+  /** What the monotonic clock shows when the process starts. Default: 0. */
+  readonly clockOriginMs?: number | undefined;
   readonly wallMs: () => number;
   /** Called when an exception is thrown that the process can't survive. */
   readonly failed: (error: unknown) => void;
@@ -46,6 +48,8 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
   readonly #startedUs: number;
   #isAlive = true;
   #isPaused = false;
+  #pausedAtUs = 0;
+  #pausedUs = 0;
   #backlog: (() => void)[] = [];
   #endings: (() => void)[] = [];
 
@@ -66,6 +70,10 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
   }
   get isPaused(): boolean {
     return this.#isPaused;
+  }
+  /** The total length of the pauses that have ended. */
+  get pausedUs(): number {
+    return this.#pausedUs;
   }
   /** Whether the process is alive, isn't paused, and has started its replica. */
   get isServing(): boolean {
@@ -98,11 +106,13 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
 
   pause(): void {
     this.#isPaused = true;
+    this.#pausedAtUs = this.#options.queue.nowUs;
   }
 
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
+    this.#pausedUs += this.#options.queue.nowUs - this.#pausedAtUs;
     const backlog = this.#backlog;
     this.#backlog = [];
     for (const task of backlog) this.run(task);
@@ -151,7 +161,7 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
   }
 
   #createRuntime(): Runtime {
-    const { queue, random, wallMs, clockRate } = this.#options;
+    const { queue, random, wallMs, clockRate, clockOriginMs = 0 } = this.#options;
     return {
       soon: (task) => void this.later(0, task),
       defer: (task) => {
@@ -159,7 +169,7 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
       },
       every: (ms, task) => this.#every(this.trueUs(ms), task),
       after: (ms, task) => this.later(this.trueUs(ms), task),
-      monotonicMs: () => ((queue.nowUs - this.#startedUs) * clockRate) / 1000,
+      monotonicMs: () => clockOriginMs + ((queue.nowUs - this.#startedUs) * clockRate) / 1000,
       wallMs,
       random: random.next,
       fatal: (error) => {

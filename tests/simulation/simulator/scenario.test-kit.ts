@@ -26,6 +26,7 @@ export type FaultName =
   | "misdirect"
   | "loseVolume"
   | "slowDisk"
+  | "slowLinks"
   | "corruptState";
 
 const FAULTS: readonly FaultName[] = [
@@ -87,6 +88,8 @@ export interface Scenario {
   readonly isBranching?: boolean;
   /** Whether volumes go back in time (../branching/rollback.test-kit.ts). */
   readonly isRollback?: boolean;
+  /** Whether the clients call the service (../service). */
+  readonly isService?: boolean;
 }
 
 function drawRaft(random: Random): RaftOptions {
