@@ -8,12 +8,14 @@
  *   node tests/simulation/main.ts --archived         any of these, with continuous backups
  *   node tests/simulation/main.ts --branching        any of these, with histories that branch
  *   node tests/simulation/main.ts --rollback         any of these, with reverted volumes
+ *   node tests/simulation/main.ts --service          clients call the service; also with --sharded
  */
 
 import { parseArgs } from "node:util";
 import { RollbackSimulation } from "./branching/rollback.test-kit.ts";
 import { BranchingSimulation } from "./branching/simulation.test-kit.ts";
 import { describeFailure, replayCommand, Tally } from "./report.test-kit.ts";
+import { simulateService } from "./service/simulation.test-kit.ts";
 import { ShardedSimulation } from "./sharding/simulation.test-kit.ts";
 import { type Outcome, Simulation } from "./simulator/simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
@@ -28,6 +30,7 @@ interface Arguments {
   readonly isArchived: boolean;
   readonly isBranching: boolean;
   readonly isRollback: boolean;
+  readonly isService: boolean;
   readonly keepGoing: boolean;
   /** Whether to print one line for each seed. */
   readonly verbose: boolean;
@@ -46,6 +49,7 @@ function readArguments(): Arguments {
       archived: { type: "boolean", default: false },
       branching: { type: "boolean", default: false },
       rollback: { type: "boolean", default: false },
+      service: { type: "boolean", default: false },
       verbose: { type: "boolean", default: false },
     },
   });
@@ -60,6 +64,7 @@ function readArguments(): Arguments {
     isArchived: values.archived,
     isBranching: values.branching,
     isRollback: values.rollback,
+    isService: values.service,
     keepGoing: values["keep-going"],
     verbose: values.verbose,
   };
@@ -75,8 +80,9 @@ function describeRun({ seed, steps, simulatedUs, traceHash }: Outcome): string {
 function play(
   system: System,
   seed: number,
-  { isSharded, isArchived, isBranching, isRollback }: Arguments,
+  { isSharded, isArchived, isBranching, isRollback, isService }: Arguments,
 ): Promise<Outcome> {
+  if (isService) return simulateService(system, seed, { isSharded });
   if (isRollback) return new RollbackSimulation(system, seed).run();
   if (isBranching) return new BranchingSimulation(system, seed).run();
   return new (isSharded ? ShardedSimulation : Simulation)(system, seed, { isArchived }).run();

@@ -13,13 +13,14 @@ export function replayCommand(
     isArchived,
     isBranching,
     isRollback,
+    isService,
   }: Partial<Scenario> & { readonly isSharded: boolean },
 ): string {
   const flags =
     isBranching || isRollback
       ? ` --${isRollback ? "rollback" : "branching"}`
       : `${isSharded ? " --sharded" : ""}${isArchived ? " --archived" : ""}`;
-  return `node tests/simulation/main.ts --seed ${seed}${flags}`;
+  return `node tests/simulation/main.ts --seed ${seed}${isService ? " --service" : ""}${flags}`;
 }
 
 /** Describes a failed seed: the violation, the last `events` events, and how to replay it. */

@@ -17,6 +17,12 @@ type SegmentModule = typeof import("../../node/src/transport/codec/segment-write
 type SnapshotFramesModule = typeof import("../../node/src/transport/snapshot/frames.ts");
 export type PeerCodec = PeerCodecModule & SegmentModule & SnapshotFramesModule;
 
+/** The request path above the replica. */
+export type ServiceCode = typeof import("../../node/src/service/index.ts") &
+  typeof import("../../node/src/service/limits/limiter.ts") &
+  typeof import("../../node/src/auth/authorizer.ts") &
+  typeof import("../../node/src/auth/tokens/verifier.ts");
+
 export interface System {
   readonly archive: ArchiveModule & ArchivedStateModule;
   readonly kv: KvModule;
@@ -26,6 +32,8 @@ export interface System {
   readonly shards: ShardsModule;
   readonly storage: StorageModule;
   readonly codec: PeerCodec;
+  /** Loads the service, which most simulations don't need. */
+  loadService(): Promise<ServiceCode>;
 }
 
 /** The source directory of the real node, without mutations. */
@@ -40,6 +48,12 @@ export async function loadSystem(source: string): Promise<System> {
       ...(await load<ArchiveModule>("archive/index.ts")),
       ...(await load<ArchivedStateModule>("backup/restore/archived-state.ts")),
     },
+    loadService: async () => ({
+      ...(await load<ServiceCode>("service/index.ts")),
+      ...(await load<object>("service/limits/limiter.ts")),
+      ...(await load<object>("auth/authorizer.ts")),
+      ...(await load<object>("auth/tokens/verifier.ts")),
+    }),
     kv: await load<KvModule>("kv/index.ts"),
     mvcc: await load<MvccModule>("mvcc/index.ts"),
     raft: await load<RaftModule>("raft/index.ts"),

@@ -23,6 +23,7 @@ test("every mutant names a test, or properties of the simulation, that exist", (
     "tests/simulation/archiver/*.ts",
     "tests/simulation/branching/*.ts",
     "tests/simulation/checks/*.ts",
+    "tests/simulation/service/*.ts",
     "tests/simulation/simulator/*.ts",
     "tests/simulation/sharding/*.ts",
   )

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { RollbackSimulation } from "../branching/rollback.test-kit.ts";
 import { BranchingSimulation } from "../branching/simulation.test-kit.ts";
+import { simulateService } from "../service/simulation.test-kit.ts";
 import { ShardedSimulation } from "../sharding/simulation.test-kit.ts";
-import { Simulation } from "../simulator/simulation.test-kit.ts";
-import { loadSystem } from "../system.test-kit.ts";
+import { type Outcome, Simulation } from "../simulator/simulation.test-kit.ts";
+import { loadSystem, type System } from "../system.test-kit.ts";
 import type { BySimulation, ByTests, Caught, Mutant } from "./mutant.test-kit.ts";
 import { withMutatedCopy } from "./mutated-copy.test-kit.ts";
 
@@ -17,7 +18,9 @@ const TESTS_MS_MAX = 120_000;
 /** Runs a mutant's suite. @throws AssertionError unless the expected check detects the mutant */
 export function hunt({ edits, caughtBy }: Mutant): Promise<Caught> {
   return caughtBy.suite === "simulation"
-    ? withMutatedCopy(edits, "simulated", (root) => simulate(root, caughtBy))
+    ? withMutatedCopy(edits, caughtBy.scenario.isService ? "tested" : "simulated", (root) =>
+        simulate(root, caughtBy),
+      )
     : withMutatedCopy(edits, "tested", (root) => runTests(root, caughtBy));
 }
 
@@ -31,18 +34,22 @@ export async function assertCaught(t: TestContext, mutant: Mutant): Promise<void
   t.diagnostic(`${mutant.caughtBy.suite}: ${by}, ${after}`);
 }
 
-function simulatorOf({ isSharded, scenario }: BySimulation) {
-  if (scenario.incident !== undefined) return RollbackSimulation;
-  if (scenario.isBranching) return BranchingSimulation;
-  return isSharded ? ShardedSimulation : Simulation;
+function play(
+  system: System,
+  seed: number,
+  { isSharded = false, scenario }: BySimulation,
+): Promise<Outcome> {
+  if (scenario.isService) return simulateService(system, seed, { ...scenario, isSharded });
+  if (scenario.incident !== undefined) return new RollbackSimulation(system, seed, scenario).run();
+  if (scenario.isBranching) return new BranchingSimulation(system, seed, scenario).run();
+  return new (isSharded ? ShardedSimulation : Simulation)(system, seed, scenario).run();
 }
 
 async function simulate(root: string, expected: BySimulation): Promise<Caught> {
   const system = await loadSystem(join(root, "node/src"));
-  const Simulator = simulatorOf(expected);
   let steps = 0;
   for (let seed = 1; seed <= expected.seedsMax; seed += 1) {
-    const { violation, ...run } = await new Simulator(system, seed, expected.scenario).run();
+    const { violation, ...run } = await play(system, seed, expected);
     steps += run.steps;
     if (violation === null) continue;
     const isExpected = expected.properties.includes(violation.property);

@@ -4,6 +4,8 @@
  */
 import type { BranchingScenario } from "../branching/world.test-kit.ts";
 
+import type { ServiceScenario } from "../service/scenario.test-kit.ts";
+
 export interface Edit {
   /** The file to edit, relative to node/src. */
   readonly file: string;
@@ -20,7 +22,7 @@ export interface BySimulation {
   /** One of these properties must be violated within `seedsMax` seeds. */
   readonly properties: readonly string[];
   /** Scenario parameters that override the ones drawn from the seed. */
-  readonly scenario: Partial<BranchingScenario>;
+  readonly scenario: Partial<BranchingScenario & ServiceScenario>;
   readonly seedsMax: number;
 }
 
