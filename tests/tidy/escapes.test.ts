@@ -74,6 +74,14 @@ const commentsHideNothing: Rule = (file) =>
     return found === undefined ? [] : [violation(file, comment.start, `"${found}" in a comment`)];
   });
 
+/** Matches a docstring's tag that follows other text on its line. */
+const INLINE_TAG = /[^\s*] +@(throws|param|returns|see|default|deprecated|example)\b/;
+
+const tagsStartLines: Rule = (file) =>
+  file.comments
+    .filter(({ type, value }) => type === "Block" && INLINE_TAG.test(value))
+    .map(({ start }) => violation(file, start, "a docstring's tag must start a line"));
+
 const SWITCHES: ReadonlySet<string> = new Set(["skip", "only", "todo"]);
 const RUNNERS: ReadonlySet<string> = new Set(["test", "it", "describe", "suite"]);
 
@@ -173,6 +181,12 @@ test("no comment suppresses a check or postpones work", () => {
     assert.equal(count(commentsHideNothing, `// ${comment}\n`), 1, comment);
     assert.equal(count(commentsHideNothing, `const a = "${comment}";`), 0, comment);
   }
+});
+
+test("each tag of a docstring starts a line", () => {
+  assertNone(repository.flatMap(tagsStartLines));
+  assert.equal(count(tagsStartLines, "/** Reads. @throws Error */"), 1);
+  assert.equal(count(tagsStartLines, "/**\n * Reads.\n * @throws Error\n */"), 0);
 });
 
 test("no test is switched off", () => {

@@ -226,6 +226,7 @@ export class Calls {
         certificate: null,
         peer: { remoteAddress: call.address },
         identified: () => undefined,
+        timeoutMs: () => timeoutMs,
         rejectCertificate: (error) => error,
         evict: () => call.leave(),
       },
@@ -236,7 +237,7 @@ export class Calls {
   async #serve<T>(call: Call, method: Method<T>): Promise<T | null> {
     const mutates = call.options.access === "write" || call.options.access === "admin";
     const admitted = this.#open(call);
-    let dueUs = call.runningUs + call.options.timeoutMs * 1000;
+    const dueUs = call.runningUs + call.options.timeoutMs * 1000;
     let result: T | null = null;
     let error: ApiError | null = null;
     try {
@@ -245,8 +246,6 @@ export class Calls {
       if (admitted.rejection !== null) throw admitted.rejection;
       admitted.holdRequest(MESSAGE_BYTES);
       await admitted.nextRequest(MESSAGE_BYTES);
-      // A request waits for its client's rate and turn before its timeout is even parsed.
-      dueUs = Math.max(dueUs, call.runningUs);
       const context = admitted.context(call.options.timeoutMs, admitted.openedAtMs);
       const response = await admitted.run(() => method(call.node.service, context, call));
       admitted.authorizeResult(mutates);

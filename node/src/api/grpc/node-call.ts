@@ -73,10 +73,16 @@ export class StreamSource implements CallSource {
   readonly authorization: string | undefined;
   readonly certificate: ClientCertificate | null;
   readonly peer: Origin["peer"];
-  readonly #stream: Pick<ServerStream, "abort">;
+  readonly #stream: Pick<ServerStream, "headers" | "abort">;
+  readonly #timeouts: TimeoutsConfig;
   readonly #origin: Origin;
 
-  constructor(name: string, stream: Pick<ServerStream, "headers" | "abort">, origin: Origin) {
+  constructor(
+    { name, origin }: { readonly name: string; readonly origin: Origin },
+    stream: Pick<ServerStream, "headers" | "abort">,
+    timeouts: TimeoutsConfig,
+  ) {
+    this.#timeouts = timeouts;
     this.name = name;
     this.authorization = authorizationOf(stream.headers, origin);
     this.certificate = origin.certificate;
@@ -95,6 +101,11 @@ export class StreamSource implements CallSource {
 
   identified(identity: Identity): void {
     this.#origin.identified(identity);
+  }
+
+  timeoutMs(): number {
+    const { requestMaxMs } = this.#timeouts;
+    return Math.min(readTimeout(this.#stream.headers) ?? requestMaxMs, requestMaxMs);
   }
 
   evict(): void {

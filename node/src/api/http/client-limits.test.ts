@@ -4,6 +4,7 @@ import type { ClientLimits } from "@kvcluster/protocol";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
 import { ISSUER, makeDirectory } from "../../../testing/auth/auth.ts";
+import { FairQueue } from "../../service/admission/fair-queue.ts";
 
 interface Limited extends AsyncDisposable {
   readonly api: TestApi;
@@ -77,4 +78,14 @@ test("/v1/access reports the client's limits", async () => {
   const limits = { requestsPerSecond: 100, watches: 7 };
   await using on = await makeLimited(limits);
   assert.deepEqual((await (await on.ask("/v1/access")).json()).limits, limits);
+});
+
+test("a request that waits for its turn fails at its deadline", async (t) => {
+  await using on = await makeLimited({ requestsInFlight: 1 });
+  t.mock.method(FairQueue.prototype, "startRequest", () => new Promise(() => undefined));
+  const chunked = { method: "PUT", body: new Blob(["v"]).stream(), duplex: "half" };
+  for (const options of [{}, chunked]) {
+    const response = await on.ask("/v1/kv/a?timeout=20", options);
+    assert.equal((await response.json()).code, "DEADLINE_EXCEEDED");
+  }
 });

@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { closeAfterUpload, concernsNode, headers, REQUEST_ID_PATTERN } from "@kvcluster/protocol";
+import type { TimeoutsConfig } from "../../config/index.ts";
 import type { Identity } from "../../service/index.ts";
 import {
   type AdmittedCall,
@@ -21,6 +22,7 @@ import { type CertificateSource, certificateOf } from "../../tls/index.ts";
 import type { ApiLog, Connections } from "../listener/index.ts";
 import type { PlainRequest } from "./fast-path/request.ts";
 import { PlainResponse } from "./fast-path/response.ts";
+import { peekTimeout } from "./request/deadline.ts";
 import type { Target } from "./request/target.ts";
 import { errorOf, problemResponse } from "./response/problem.ts";
 import type { ResponseLimits } from "./response/response-limits.ts";
@@ -58,6 +60,7 @@ export interface ExchangeOptions {
   readonly admission: Service["admission"];
   readonly certificate: CertificateSource | null;
   readonly identified: Connections["identified"];
+  readonly timeouts: TimeoutsConfig;
   readonly facts: PublicFacts;
   readonly logger: ApiLog;
   readonly metrics: RequestMetrics;
@@ -154,6 +157,10 @@ export class Exchange implements CallSource {
 
   identified(identity: Identity): void {
     this.#options.identified(this.socket, identity);
+  }
+
+  timeoutMs(): number {
+    return peekTimeout(this.target.query, this.#request.headers, this.#options.timeouts);
   }
 
   evict(): void {

@@ -10,7 +10,13 @@ const SMALLEST_BUDGET = "--limits.memoryBudgetBytes=4194304";
 function open(api: TestApi, authorization: string | undefined, remoteAddress = "10.0.0.1") {
   const state = { isEvicted: false };
   const call = api.setup.service.admission.open(authorization === undefined ? NO_METHOD : lock, {
-    ...{ name: "test", authorization, certificate: null, identified: () => undefined },
+    ...{
+      name: "test",
+      authorization,
+      certificate: null,
+      identified: () => undefined,
+      timeoutMs: () => 5000,
+    },
     peer: { remoteAddress },
     rejectCertificate: (error) => error,
     evict: () => {

@@ -59,6 +59,8 @@ export interface CallSource {
   identified(identity: Identity): void;
   /** Handles a rejected client certificate: forces a reconnect, and returns the error. */
   rejectCertificate(error: unknown): unknown;
+  /** Returns the longest timeout that the request can have. It's called before the validation. */
+  timeoutMs(): number;
   /** Aborts the call, because another call needs its memory. */
   evict(): void;
 }
@@ -413,6 +415,7 @@ export class AdmittedCall {
   /**
    * Admits the next request of a call. If the client has reached a rate limit since the call was
    * opened, the request is delayed, because rejecting it would end the whole stream.
+   * @returns a promise if it must wait, which rejects with DEADLINE_EXCEEDED after its timeout
    */
   nextRequest(bytes: number): Promise<void> | undefined {
     this.#requests += 1;
@@ -567,7 +570,14 @@ export class AdmittedCall {
   }
 
   #receive(bytes: number): Promise<void> | undefined {
-    return this.#pace(bytes, this.#rules.streams === "both" ? "message" : "request");
+    const turn = this.#pace(bytes, this.#rules.streams === "both" ? "message" : "request");
+    if (turn === undefined || this.#rules.isOpenEnded || this.#rules === NO_METHOD) return turn;
+    const start = { startedAtMs: this.receivedAtMs };
+    const deadline = new Deadline(this.#shared.runtime, this.#source.timeoutMs(), start);
+    return deadline.race(turn).then((result) => {
+      if (result !== null) return;
+      throw new ApiError("DEADLINE_EXCEEDED", "timed out behind this client's other requests");
+    });
   }
 
   /** Waits until the client is within its byte rate, and then for its turn among the clients. */

@@ -61,3 +61,15 @@ export function startOfWrite(
   const spent = `${Math.round(spentMs)} ms`;
   throw new ApiError("DEADLINE_EXCEEDED", `the write took ${spent} to arrive and was not executed`);
 }
+
+/** Like `readTimeout`, for a request that isn't validated yet. It ignores an invalid value. */
+export function peekTimeout(
+  query: string,
+  requestHeaders: IncomingHttpHeaders,
+  { requestDefaultMs, requestMaxMs }: TimeoutsConfig,
+): number {
+  const asked = Number(
+    /(?:^|&)timeout=(\d+)/.exec(query)?.[1] ?? requestHeaders[headers.timeoutMs],
+  );
+  return Math.min(asked >= 1 ? asked : requestDefaultMs, requestMaxMs);
+}
