@@ -50,7 +50,10 @@ const parts: readonly Part[] = [
   restorePart,
 ];
 
-/** Returns the benchmarks that `--only` selects. @throws RangeError for an unknown name */
+/**
+ * Returns the benchmarks that `--only` selects.
+ * @throws RangeError for an unknown name
+ */
 function chosenParts(): readonly Part[] {
   if (flags.only === "all") return parts;
   return flags.only.split(",").map((name) => {

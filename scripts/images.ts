@@ -122,7 +122,10 @@ interface Plan {
   readonly architectures: readonly string[];
 }
 
-/** Builds one image. @returns the commands that publish it */
+/**
+ * Builds one image.
+ * @returns the commands that publish it
+ */
 async function makeImage(image: ImageName, plan: Plan): Promise<readonly string[]> {
   const { tool, contexts, architectures } = plan;
   const name = `${env["REGISTRY"] || "localhost"}/kvcluster/${image}`;

@@ -18,7 +18,10 @@ export interface PluginArchive {
   readonly path: string;
 }
 
-/** Packs `kv` as a kubectl plugin. @returns the archive, in the executable's directory */
+/**
+ * Packs `kv` as a kubectl plugin.
+ * @returns the archive, in the executable's directory
+ */
 export function packPlugin(executable: string, platform: string): PluginArchive {
   const directory = mkdtempSync(join(tmpdir(), "kv-krew-"));
   try {
@@ -53,7 +56,10 @@ function platformOf({ platform, path }: PluginArchive, url: string | null): obje
   };
 }
 
-/** Builds the krew manifest. @param url the release's download URL, or null for local files */
+/**
+ * Builds the krew manifest.
+ * @param url the release's download URL, or null for local files
+ */
 export function krewManifest(
   archives: readonly PluginArchive[],
   { version, url }: { readonly version: string; readonly url: string | null },

@@ -86,7 +86,10 @@ function addTypes(directory: string): void {
     writeFileSync(join(directory, `${name}.d.ts`), text);
 }
 
-/** Packs an npm package. @param addFiles adds its files and returns its package.json fields */
+/**
+ * Packs an npm package.
+ * @param addFiles adds its files and returns its package.json fields
+ */
 async function pack(
   workspace: "client" | "cli",
   target: string,

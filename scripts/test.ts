@@ -78,7 +78,10 @@ function listTestFiles(): string[] {
   return globSync("**/*.test.ts", { cwd: root, exclude }).sort();
 }
 
-/** Selects test files. @throws UsageError if a word matches nothing, or a suite has no files */
+/**
+ * Selects test files.
+ * @throws UsageError if a word matches nothing, or a suite has no files
+ */
 function chooseFiles({ tier, words, scope }: Request): string[] {
   const all = listTestFiles().filter((path) => path.startsWith(scope));
   const inTier = all.filter((path) => isInTier(path, tier));

@@ -3,7 +3,11 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { buildOnce, cache, go } from "./conformance/go-tests.ts";
 
-/** Builds a Go file. @param modules each with its version. @returns the program's path */
+/**
+ * Builds a Go file.
+ * @param modules each with its version.
+ * @returns the program's path
+ */
 export function buildProgram(file: URL, ...modules: readonly string[]): string {
   const name = basename(file.pathname, ".go");
   const source = readFileSync(file, "utf8");

@@ -26,7 +26,10 @@ function end(name: string): string {
   return `<!-- end ${name} -->`;
 }
 
-/** Replaces a benchmark's section in the docs. @throws Error if its markers are missing */
+/**
+ * Replaces a benchmark's section in the docs.
+ * @throws Error if its markers are missing
+ */
 export function publish(name: string, text: string): void {
   const document = readFileSync(documentOf(name), "utf8");
   const from = document.indexOf(begin(name));

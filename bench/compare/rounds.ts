@@ -10,7 +10,10 @@ export interface RoundsOptions<T> {
   readonly measure: (running: RunningSystem) => Promise<T>;
 }
 
-/** Returns the median round, the lower one of an even count. @throws Error without rounds */
+/**
+ * Returns the median round, the lower one of an even count.
+ * @throws Error without rounds
+ */
 export function medianRound<T>(rounds: readonly T[], by: (one: T) => number): T {
   const sorted = [...rounds].sort((a, b) => by(a) - by(b));
   const middle = sorted[(sorted.length - 1) >> 1];

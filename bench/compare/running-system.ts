@@ -70,7 +70,10 @@ export function processAgeMs(pid: number): number {
   return Number(uptime) * 1000 - (Number(fields[19]) / TICKS_PER_SECOND) * 1000;
 }
 
-/** Polls until `probe` returns true, and returns the ms waited. @throws Error at the deadline */
+/**
+ * Polls until `probe` returns true, and returns the ms waited.
+ * @throws Error at the deadline
+ */
 export async function waitFor(
   what: string,
   deadlineMs: number,

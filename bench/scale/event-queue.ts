@@ -73,7 +73,10 @@ export class EventQueue {
     return true;
   }
 
-  /** Runs events until `isDone` returns true. @throws Error if that takes longer than `forUs` */
+  /**
+   * Runs events until `isDone` returns true.
+   * @throws Error if that takes longer than `forUs`
+   */
   async runUntil(isDone: () => boolean, forUs: number): Promise<void> {
     const endUs = this.#nowUs + forUs;
     while (!isDone()) {

@@ -88,7 +88,10 @@ function typeOf(host: string): "url" | "dns" | "ip" {
   return isIP(host) === 0 ? "dns" : "ip";
 }
 
-/** Issues a certificate for both server and client use. @param hosts names, IPs and URIs */
+/**
+ * Issues a certificate for both server and client use.
+ * @param hosts names, IPs and URIs
+ */
 export async function issueCertificate(
   ca: CertificatePair,
   hosts: readonly string[],

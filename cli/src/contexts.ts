@@ -57,7 +57,10 @@ export function contextPath(env: Environment): string | null {
   return directory === undefined ? null : join(directory, "kvcluster/config.json");
 }
 
-/** Reads the contexts file. @throws Error if it's malformed or other users can write it */
+/**
+ * Reads the contexts file.
+ * @throws Error if it's malformed or other users can write it
+ */
 export function readContexts(env: Environment): ContextFile {
   const path = contextPath(env);
   const text = path === null ? null : readSafely(path);
@@ -122,7 +125,10 @@ export function writeContexts(env: Environment, file: ContextFile): void {
   replaceFile(path, file);
 }
 
-/** Finds a context by name. @throws UsageError that lists the existing contexts */
+/**
+ * Finds a context by name.
+ * @throws UsageError that lists the existing contexts
+ */
 export function findContext({ contexts }: ContextFile, name: string): Context {
   if (name === LOCAL_CONTEXT) return {};
   const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;

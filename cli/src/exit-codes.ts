@@ -42,7 +42,10 @@ export class CommandFailedError extends Error {
   override readonly name = "CommandFailedError";
   readonly exitCode: number;
 
-  /** Creates the error for a failed child process. @param exitCode null if a signal ended it */
+  /**
+   * Creates the error for a failed child process.
+   * @param exitCode null if a signal ended it
+   */
   constructor(message: string, exitCode: number | null) {
     super(message);
     this.exitCode = exitCode ?? exitCodes.error;

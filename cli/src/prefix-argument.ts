@@ -11,7 +11,10 @@ export function hasPrefixOption({ options }: Command): boolean {
   return options.some(({ flags }) => flags === PREFIX_OPTION[0]);
 }
 
-/** Converts any form of a prefix argument to `--prefix app/`. Idempotent. @throws UsageError */
+/**
+ * Converts any form of a prefix argument to `--prefix app/`. Idempotent.
+ * @throws UsageError
+ */
 export function normalizePrefix(command: Command): void {
   if (!hasPrefixOption(command)) return;
   const flag: unknown = command.getOptionValue("prefix");

@@ -80,7 +80,10 @@ export function withOutput(program: Command, streams: CliStreams, isJson: boolea
     });
 }
 
-/** Builds the `kv` command. @param isJson if true, `runProgram` prints usage errors as JSON */
+/**
+ * Builds the `kv` command.
+ * @param isJson if true, `runProgram` prints usage errors as JSON
+ */
 export function createProgram(streams: CliStreams, isJson = false): Command {
   const program = new Command("kv")
     .description("The command-line client of KVCluster.")
@@ -140,7 +143,10 @@ export async function runCli(args: readonly string[], streams: CliStreams): Prom
   return exitCodes.ok;
 }
 
-/** Runs a command line and prints any error. @returns the exit code */
+/**
+ * Runs a command line and prints any error.
+ * @returns the exit code
+ */
 export async function runProgram(
   args: readonly string[],
   streams: CliStreams,

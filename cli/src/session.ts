@@ -38,7 +38,10 @@ export class Session {
     this.flags = flags;
   }
 
-  /** The output format, or null for the command's human-readable one. @throws UsageError */
+  /**
+   * The output format, or null for the command's human-readable one.
+   * @throws UsageError
+   */
   get format(): OutputFormat | null {
     return this.flags.json === true ? "json" : parseFormat(this.flags.output);
   }
@@ -104,7 +107,10 @@ export class Session {
     });
   }
 
-  /** Asks for confirmation, but only on a terminal. @throws Error unless the user says yes */
+  /**
+   * Asks for confirmation, but only on a terminal.
+   * @throws Error unless the user says yes
+   */
   async confirm(question: string): Promise<void> {
     if (!this.#canAsk) return;
     const ask = this.streams.shell?.ask ?? ((text: string) => this.#ask(text));

@@ -173,7 +173,10 @@ function mintedBy(secretFile: string, user: string): Auth {
   };
 }
 
-/** Resolves the TLS settings. @throws UsageError for a certificate without its key */
+/**
+ * Resolves the TLS settings.
+ * @throws UsageError for a certificate without its key
+ */
 function tlsSettings(flags: GlobalFlags, env: Environment, otherwise: Context): TlsSettings {
   const files = {
     ca: flags.caFile ?? env["KV_CA_FILE"] ?? otherwise.caFile,
@@ -195,7 +198,10 @@ function timeoutOf(flags: GlobalFlags, env: Environment): Partial<ClientLimits> 
   return timeout === undefined ? {} : { timeoutMs: parseMs(timeout, "--timeout") };
 }
 
-/** Resolves the client's options. @throws UsageError that names the invalid flag */
+/**
+ * Resolves the client's options.
+ * @throws UsageError that names the invalid flag
+ */
 export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreClientOptions {
   if (flags.reached !== undefined) {
     const { options } = flags.reached;
@@ -232,27 +238,39 @@ export function assertNamed(name: string, text: string | undefined): void {
   if (text === "") throw new UsageError(`${name} is empty (an unset variable?)`);
 }
 
-/** Parses a count. @throws UsageError unless the text is an integer of at least 1 */
+/**
+ * Parses a count.
+ * @throws UsageError unless the text is an integer of at least 1
+ */
 export function parseCount(text: string, name: string): number {
   const count = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= 1) return count;
   throw new UsageError(`${name} must be a whole number of at least 1, got ${JSON.stringify(text)}`);
 }
 
-/** Parses a shard number. @throws UsageError */
+/**
+ * Parses a shard number.
+ * @throws UsageError
+ */
 export function parseShard(text: string): number {
   if (/^\d\d?$/.test(text)) return Number(text);
   throw new UsageError(`expected the number of a shard, got ${JSON.stringify(text)}`);
 }
 
-/** Parses `90s`, `15m` or a bare number of milliseconds. @throws UsageError */
+/**
+ * Parses `90s`, `15m` or a bare number of milliseconds.
+ * @throws UsageError
+ */
 export function parseMs(text: string, name: string): number {
   return /^\d+$/.test(text) ? parseCount(text, name) : parseDuration(text, name) * 1_000;
 }
 
 const units: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
-/** Parses `90`, `90s`, `15m`, `12h` or `30d` into seconds. @throws UsageError */
+/**
+ * Parses `90`, `90s`, `15m`, `12h` or `30d` into seconds.
+ * @throws UsageError
+ */
 export function parseDuration(text: string, name: string): number {
   const [, digits = "", unit = "s"] = /^(\d+)([smhd])?$/.exec(text) ?? [];
   const seconds = Number(digits) * (units[unit] ?? 1);

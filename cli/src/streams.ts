@@ -34,7 +34,10 @@ export function write(stream: Writable, data: string | Uint8Array): Promise<void
   });
 }
 
-/** Reads all of standard input. @throws RangeError beyond STDIN_BYTES_MAX */
+/**
+ * Reads all of standard input.
+ * @throws RangeError beyond STDIN_BYTES_MAX
+ */
 export async function readAll(stdin: Readable): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -49,7 +52,10 @@ export async function readAll(stdin: Readable): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** Yields input lines. @throws TypeError for invalid UTF-8, RangeError for an overlong line */
+/**
+ * Yields input lines.
+ * @throws TypeError for invalid UTF-8, RangeError for an overlong line
+ */
 export async function* linesOf(stdin: Readable): AsyncGenerator<string, void, void> {
   // Fails on invalid UTF-8, because replacing it would make distinct keys collide.
   const decoder = new TextDecoder("utf-8", { fatal: true });

@@ -54,7 +54,10 @@ export const store: { readonly metadata: object; readonly status: object } = {
   status: { leader: "store-1", members: [{ name: "store-0" }, { name: "store-1" }] },
 };
 
-/** Returns kubectl's responses for the KVCluster `store`. @param port the port of its nodes */
+/**
+ * Returns kubectl's responses for the KVCluster `store`.
+ * @param port the port of its nodes
+ */
 export function responsesFor(port: number | string): Record<string, Response> {
   return {
     "get kvclusters.kvcluster.io store": { out: store },

@@ -57,7 +57,11 @@ const LOGIN_RENEW_RATIO = 0.8;
 
 type LogIn = (request: LoginRequest) => Promise<LoginResponse>;
 
-/** Creates a token source. @param logIn needed for passwords @throws KVClientError CREDENTIALS */
+/**
+ * Creates a token source.
+ * @param logIn needed for passwords
+ * @throws KVClientError CREDENTIALS
+ */
 export function createTokenSource(auth: Auth | null, logIn?: LogIn): TokenSource {
   if (auth === null) return { token: () => Promise.resolve(null), renew: () => false };
   if ("token" in auth) {
@@ -184,7 +188,10 @@ class LoginTokenSource implements TokenSource {
   }
 }
 
-/** Returns the password. @throws KVClientError CREDENTIALS if its file can't be read */
+/**
+ * Returns the password.
+ * @throws KVClientError CREDENTIALS if its file can't be read
+ */
 export async function readPassword(auth: PasswordAuth): Promise<string> {
   if ("password" in auth) return auth.password;
   try {

@@ -9,13 +9,19 @@ export type Bytes = Uint8Array | string;
 
 const encoder = new TextEncoder();
 
-/** Converts text or bytes to bytes. @throws INVALID_ARGUMENT for other or malformed data */
+/**
+ * Converts text or bytes to bytes.
+ * @throws INVALID_ARGUMENT for other or malformed data
+ */
 export function toBytes(data: Bytes, name = "the value"): Uint8Array {
   check(name, data, bytesRule);
   return typeof data === "string" ? encoder.encode(data) : data;
 }
 
-/** Converts a key to bytes. The node checks its length. @throws INVALID_KEY if it's empty. */
+/**
+ * Converts a key to bytes. The node checks its length.
+ * @throws INVALID_KEY if it's empty.
+ */
 export function toKey(key: Bytes): Uint8Array {
   const bytes = toBytes(key, "the key");
   if (bytes.byteLength > 0) return bytes;

@@ -237,7 +237,10 @@ export class Lease implements AsyncDisposable {
   }
 }
 
-/** Revokes a lease. @returns 404 if it was already gone, perhaps through an earlier attempt */
+/**
+ * Revokes a lease.
+ * @returns 404 if it was already gone, perhaps through an earlier attempt
+ */
 export async function revokeLease(
   requester: Requester,
   id: string,
@@ -262,7 +265,10 @@ export interface GrantedLease {
   readonly endsAtMs: number;
 }
 
-/** Grants a lease under an ID that the client picks. @throws KVClientError */
+/**
+ * Grants a lease under an ID that the client picks.
+ * @throws KVClientError
+ */
 export async function grantLease(
   requester: Requester,
   options: LeaseOptions,

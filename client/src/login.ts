@@ -6,7 +6,10 @@ import type { Requester } from "./requester.ts";
 
 const decodeLogin = decoderOf(loginResponseSchema);
 
-/** A login changes nothing, so it's retried like a read. @throws KVClientError LOGIN_FAILED */
+/**
+ * A login changes nothing, so it's retried like a read.
+ * @throws KVClientError LOGIN_FAILED
+ */
 export async function logIn(requester: Requester, request: LoginRequest): Promise<LoginResponse> {
   const { body } = await requester.send({
     kind: "read",

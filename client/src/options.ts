@@ -119,7 +119,10 @@ export function checkTls(tls: TlsSettings = {}): TlsSettings {
   });
 }
 
-/** Applies defaults to the limits. @throws KVClientError INVALID_ARGUMENT naming a bad one */
+/**
+ * Applies defaults to the limits.
+ * @throws KVClientError INVALID_ARGUMENT naming a bad one
+ */
 export function resolveLimits(given: Partial<ClientLimits>): ClientLimits {
   const limits = { ...defaultClientLimits, ...given };
   for (const [name, value] of Object.entries(limits)) {

@@ -109,7 +109,10 @@ export class Requester {
     return this.#clusterId;
   }
 
-  /** Sends a call, with retries. @throws KVClientError; UnknownOutcomeError if it may have run */
+  /**
+   * Sends a call, with retries.
+   * @throws KVClientError; UnknownOutcomeError if it may have run
+   */
   async send(call: Call, options: CallOptions = {}): Promise<HttpResponse> {
     const { limits } = this.#parts;
     const { timeoutMs = limits.timeoutMs, signal } = callOptionsOf(options, {});
@@ -215,7 +218,10 @@ export class Requester {
     return { type: "again", afterMs: this.#pauseBefore(state, failure) };
   }
 
-  /** Gets the auth token. @throws CREDENTIALS, or UnknownOutcomeError if a write may have run */
+  /**
+   * Gets the auth token.
+   * @throws CREDENTIALS, or UnknownOutcomeError if a write may have run
+   */
   async #tokenFor(state: CallState): Promise<string | null> {
     const { call, signal, isUncertain, lastError } = state;
     if (call.isLogin === true) return null;

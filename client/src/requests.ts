@@ -141,7 +141,10 @@ export type BatchItem =
 
 export const jsonHeaders: Readonly<Record<string, string>> = { "content-type": "application/json" };
 
-/** Encodes JSON. @throws KVClientError INVALID_ARGUMENT for undefined and NaN, which it lacks */
+/**
+ * Encodes JSON.
+ * @throws KVClientError INVALID_ARGUMENT for undefined and NaN, which it lacks
+ */
 export function jsonBody(document: object): Uint8Array {
   const text = JSON.stringify(document, (name, value: unknown) => {
     if (value !== undefined && !(typeof value === "number" && !Number.isFinite(value))) {
@@ -157,7 +160,8 @@ export function keyPath(key: Bytes): string {
 }
 
 /**
- * Builds a write's condition headers. @param clusterId the cluster of `ifRevision`, or null
+ * Builds a write's condition headers.
+ * @param clusterId the cluster of `ifRevision`, or null
  * @throws KVClientError INVALID_ARGUMENT if conditions contradict each other
  */
 export function conditionHeaders(
@@ -203,7 +207,10 @@ export function readQuery(options: ReadOptions): string {
   return queryOf(readParameters(options));
 }
 
-/** Encodes a range. @throws KVClientError INVALID_ARGUMENT if it has both a prefix and bounds */
+/**
+ * Encodes a range.
+ * @throws KVClientError INVALID_ARGUMENT if it has both a prefix and bounds
+ */
 function rangeParameters(range: KeyRange): Record<string, string | null> {
   const { prefix, start, end } = range;
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
@@ -215,7 +222,10 @@ function rangeParameters(range: KeyRange): Record<string, string | null> {
   return { prefix: isAll ? "" : encode(prefix), start: encode(start), end: encode(end) };
 }
 
-/** Returns the path that deletes a range. @throws KVClientError if the range is incomplete */
+/**
+ * Returns the path that deletes a range.
+ * @throws KVClientError if the range is incomplete
+ */
 export function deletePath(range: RangeToDelete): string {
   const names = Object.keys(Object(range)).sort().join();
   if (names !== "prefix" && names !== "end,start" && names !== "all") {

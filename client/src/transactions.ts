@@ -202,7 +202,10 @@ function toStep(operation: TransactionOperation): TransactionStep {
   }
 }
 
-/** Validates and encodes a transaction. @throws KVClientError INVALID_ARGUMENT */
+/**
+ * Validates and encodes a transaction.
+ * @throws KVClientError INVALID_ARGUMENT
+ */
 export function toRequest(transaction: Transaction): TransactionRequest {
   checkFields("a transaction", transaction, branchChecks);
   return {

@@ -114,7 +114,10 @@ export interface WatchParts {
 /** A node sends an event at least every 5 s. After this much silence it's considered dead. */
 const SILENCE_MS = 15_000;
 
-/** Returns the request path of a watch. @throws KVClientError INVALID_ARGUMENT */
+/**
+ * Returns the request path of a watch.
+ * @throws KVClientError INVALID_ARGUMENT
+ */
 function pathOf(options: WatchOptions): string {
   const { key, prefix, start, end } = options;
   const ranges = Object.entries({ prefix, start, end }).filter(([, bytes]) => bytes !== undefined);
@@ -186,7 +189,10 @@ function canResume(error: unknown, tokens: TokenSource): boolean {
   return error.retryable || (error.code.startsWith("TOKEN_") && tokens.renew());
 }
 
-/** Yields the changes from one connection until it ends. @throws KVClientError */
+/**
+ * Yields the changes from one connection until it ends.
+ * @throws KVClientError
+ */
 async function* follow(
   parts: WatchParts & Required<Pick<WatchOptions, "signal" | "onStatus">>,
   path: string,
@@ -225,7 +231,10 @@ interface Connection {
   readonly body: Dispatcher.ResponseData["body"];
 }
 
-/** Opens a watch's event stream at one endpoint. @throws KVClientError */
+/**
+ * Opens a watch's event stream at one endpoint.
+ * @throws KVClientError
+ */
 async function connect(
   { agent, picker, tokens, signal, limits }: WatchParts & { readonly signal: AbortSignal },
   path: string,

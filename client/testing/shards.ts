@@ -16,7 +16,10 @@ export function moveOf(given: Partial<MoveStatus> = {}): MoveStatus {
   };
 }
 
-/** Builds a `/v1/shards` response. @param down the number of an unavailable shard */
+/**
+ * Builds a `/v1/shards` response.
+ * @param down the number of an unavailable shard
+ */
 export function shardsOf(given: Partial<ShardsResponse> = {}, down = -1): ShardsResponse {
   return {
     ...{ version: 5, prefixes: [], balance: true, settled: true },

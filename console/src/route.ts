@@ -38,7 +38,10 @@ export interface NavigateOptions {
   readonly replace?: boolean;
 }
 
-/** Navigates within the console. @param url an absolute path, with its query */
+/**
+ * Navigates within the console.
+ * @param url an absolute path, with its query
+ */
 export function navigate(url: string, { replace = false }: NavigateOptions = {}): void {
   if (url === here()) return;
   if (replace) history.replaceState(null, "", url);

@@ -50,7 +50,10 @@ export async function signIn(token: string): Promise<void> {
   }
 }
 
-/** Discards the token. @param why the message to show above the sign-in form */
+/**
+ * Discards the token.
+ * @param why the message to show above the sign-in form
+ */
 export function endSession(why: string | null): void {
   setToken(null);
   sessionStorage.removeItem(TOKEN_NAME);

@@ -15,7 +15,10 @@ async function run(job: string, signal: AbortSignal): Promise<string> {
   return job.toUpperCase();
 }
 
-/** Claims a job. @returns the revision of the claim, or null if another worker has the job */
+/**
+ * Claims a job.
+ * @returns the revision of the claim, or null if another worker has the job
+ */
 async function claim(id: string): Promise<number | null> {
   try {
     const options = { ifAbsent: true, lease: lease.id };

@@ -8,7 +8,10 @@ await using store = new KVStoreClient({
   auth: { tokenFile: process.env["KV_TOKEN_FILE"] ?? ".data/token" },
 });
 
-/** The leader's work. @returns false if there is a newer leader */
+/**
+ * The leader's work.
+ * @returns false if there is a newer leader
+ */
 async function count(token: number): Promise<boolean> {
   const entry = await store.get("counting/progress");
   const last = entry === null ? { token, count: 0 } : JSON.parse(entry.text());

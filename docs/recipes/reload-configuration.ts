@@ -7,7 +7,10 @@ interface Settings {
   readonly usersMax: number;
 }
 
-/** Parses the configuration. @throws Error if it's incomplete */
+/**
+ * Parses the configuration.
+ * @throws Error if it's incomplete
+ */
 function parse(text: string): Settings {
   const { greeting, usersMax } = JSON.parse(text);
   if (typeof greeting === "string" && Number.isInteger(usersMax)) return { greeting, usersMax };

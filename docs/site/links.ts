@@ -19,7 +19,10 @@ export const githubAnchor = (heading: string): string =>
     .replace(/[^\p{L}\p{N}\s_-]/gu, "")
     .replace(/\s/g, "-");
 
-/** Converts a Markdown link to a link on the site. @throws Error if its target doesn't exist */
+/**
+ * Converts a Markdown link to a link on the site.
+ * @throws Error if its target doesn't exist
+ */
 function siteLink(page: string, link: string): string {
   const [path = "", anchor] = link.split("#");
   if (path === "" || /^([a-z][a-z0-9+.-]*:|\/)/i.test(link)) return link;

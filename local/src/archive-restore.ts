@@ -78,7 +78,10 @@ export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
   return true;
 }
 
-/** Plans to replace this cluster with its archive's last consistent point. @throws LaunchError */
+/**
+ * Plans to replace this cluster with its archive's last consistent point.
+ * @throws LaunchError
+ */
 export async function planWholeStore(parts: RecoveryParts): Promise<WholeStore> {
   const url = archiveUrlToRead(parts);
   if (url === null) throw new LaunchError("only an archive has a consistent point of all shards");
@@ -105,7 +108,10 @@ export function endStandby(directory: ClusterDirectory): void {
   rmSync(join(directory.path, PLAN_FILE), { force: true });
 }
 
-/** Plans the restore. @returns null if the archive is empty and `mayBeEmpty` is set */
+/**
+ * Plans the restore.
+ * @returns null if the archive is empty and `mayBeEmpty` is set
+ */
 async function makePlan(
   source: Source,
   mayBeEmpty: boolean,
@@ -147,7 +153,10 @@ function shardsOf({ shards }: RestorePlan): readonly number[] {
   throw new LaunchError(`the archive has ${shards} shards, but the limit here is ${SHARDS_MAX}`);
 }
 
-/** Restores the data of a shard's first node from the archive. @returns the tool's output */
+/**
+ * Restores the data of a shard's first node from the archive.
+ * @returns the tool's output
+ */
 function buildShard(source: Source, shard: number, flags: readonly string[]): Promise<string> {
   const { settings, directory, url } = source;
   // Describe node 1 of every possible shard, as a standby can't know the final shard count.
@@ -164,7 +173,10 @@ function buildShard(source: Source, shard: number, flags: readonly string[]): Pr
   return runBackupTool(source, words, node);
 }
 
-/** Restores the remaining shards from the archive. @param built output for the finished ones */
+/**
+ * Restores the remaining shards from the archive.
+ * @param built output for the finished ones
+ */
 async function finish(source: Source, plan: RestorePlan, built: readonly string[]): Promise<void> {
   const { directory } = source;
   const outputs: string[] = [];

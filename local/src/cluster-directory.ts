@@ -123,7 +123,10 @@ export interface DirectoryLock {
   release(): void;
 }
 
-/** Locks the data directory. @throws LaunchError naming the process that holds the lock */
+/**
+ * Locks the data directory.
+ * @throws LaunchError naming the process that holds the lock
+ */
 function lockDirectory(directory: string): DirectoryLock {
   const path = join(directory, LOCK_FILE);
   let database: DatabaseSync;
@@ -247,7 +250,10 @@ export class ClusterDirectory {
     rmSync(drained, { recursive: true });
   }
 
-  /** Moves a former member's directory to `removed/`. @returns the new path */
+  /**
+   * Moves a former member's directory to `removed/`.
+   * @returns the new path
+   */
   setAside(node: LocalNode): string {
     const removed = join(this.path, "removed");
     mkdirSync(removed, { recursive: true, mode: 0o700 });

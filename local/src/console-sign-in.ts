@@ -40,7 +40,10 @@ export class ConsoleSignIn {
     this.#options = options;
   }
 
-  /** Returns the current sign-in link. @param address base URL of the balancer */
+  /**
+   * Returns the current sign-in link.
+   * @param address base URL of the balancer
+   */
   link(address: string): string {
     return `${address}/console#code=${this.#code.toString("base64url")}`;
   }

@@ -73,7 +73,10 @@ export class Formation {
     this.#clusterId = options.clusterId;
   }
 
-  /** Forms the cluster. @throws LaunchError with the reason if it isn't ready in time */
+  /**
+   * Forms the cluster.
+   * @throws LaunchError with the reason if it isn't ready in time
+   */
   async settle(): Promise<void> {
     await keepTrying(() => this.#observeAll(), this.#options);
     await keepTrying(() => this.#nextStep(), this.#options);

@@ -149,7 +149,10 @@ function readRecoverTo(env: Environment): LaunchSettings["recoverTo"] {
 
 const base: Bounds = { min: 1, max: 65_535 - NODES_MAX };
 
-/** Reads the settings from the environment. @throws LaunchError naming an invalid variable */
+/**
+ * Reads the settings from the environment.
+ * @throws LaunchError naming an invalid variable
+ */
 export function readLaunchSettings(
   env: Environment,
   cwd: string,

@@ -117,7 +117,10 @@ export class Launcher {
     return readFileSync(this.tokenFile, "utf8").trim();
   }
 
-  /** Starts the cluster. @throws LaunchError, after which `stop` must still be called */
+  /**
+   * Starts the cluster.
+   * @throws LaunchError, after which `stop` must still be called
+   */
   start(): Promise<void> {
     this.#starting = this.#start();
     return this.#starting;
@@ -160,7 +163,10 @@ export class Launcher {
     await this.#archiveWatch?.start();
   }
 
-  /** Counts existing and requested shards. @param restored the restored backup's shard count */
+  /**
+   * Counts existing and requested shards.
+   * @param restored the restored backup's shard count
+   */
   #countShards(restored: number): void {
     const directory = this.#openDirectory;
     const stored = Math.max(restored, directory.record.shards);
@@ -245,7 +251,10 @@ export class Launcher {
     return { clusterId, members: nodes.map(({ name, peerAddress }) => ({ name, peerAddress })) };
   }
 
-  /** Stops and deletes a shard that the shard map lacks. @throws LaunchError unless it's empty */
+  /**
+   * Stops and deletes a shard that the shard map lacks.
+   * @throws LaunchError unless it's empty
+   */
   async #dropShard(shard: number): Promise<void> {
     await this.#forming.get(shard);
     if (this.#processesOf(shard).length === 0) this.#startNodes(this.#nodesToRun(shard));

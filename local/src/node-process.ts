@@ -26,7 +26,10 @@ import { writePrivateFile } from "./private-files.ts";
 const LOG_BYTES_MAX = 33_554_432;
 const TAIL_BYTES = 65_536;
 
-/** Opens a log for appending. @returns a file descriptor for the child */
+/**
+ * Opens a log for appending.
+ * @returns a file descriptor for the child
+ */
 function openLog(path: string): number {
   if (existsSync(path) && statSync(path).size > LOG_BYTES_MAX) renameSync(path, `${path}.1`);
   return openSync(path, "a", 0o600);
@@ -80,7 +83,10 @@ function readable(line: string): string {
 const STOP_GRACE_MS = 15_000;
 const POLL_MS = 50;
 
-/** Stops nodes left running by earlier runs. @throws LaunchError if one doesn't stop */
+/**
+ * Stops nodes left running by earlier runs.
+ * @throws LaunchError if one doesn't stop
+ */
 export async function stopOrphans(
   nodes: readonly LocalNode[],
   print: (line: string) => void,

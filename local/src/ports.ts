@@ -48,7 +48,10 @@ export function neededPorts(
   return [balancer, relay, ...ofNodes];
 }
 
-/** Checks that no port is needed twice. @throws LaunchError naming both uses of the port */
+/**
+ * Checks that no port is needed twice.
+ * @throws LaunchError naming both uses of the port
+ */
 export function assertDistinct(ports: readonly NeededPort[]): void {
   const taken = new Map<number, NeededPort>();
   for (const wanted of ports) {
@@ -63,7 +66,10 @@ export function assertDistinct(ports: readonly NeededPort[]): void {
   }
 }
 
-/** Checks that the ports are free. @throws LaunchError listing each busy port and its setting */
+/**
+ * Checks that the ports are free.
+ * @throws LaunchError listing each busy port and its setting
+ */
 export async function assertFree(ports: readonly NeededPort[]): Promise<void> {
   const problems: string[] = [];
   for (const wanted of ports) {

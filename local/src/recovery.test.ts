@@ -19,7 +19,10 @@ import { readLaunchSettings } from "./launch-settings.ts";
 import { findLostQuorum } from "./lost-quorum.ts";
 import { finishRecovery, type RecoveryParts } from "./recovery.ts";
 
-/** Builds a cluster status. @param names one letter per member, upper case for a learner */
+/**
+ * Builds a cluster status.
+ * @param names one letter per member, upper case for a learner
+ */
 function viewOf(names: string, lastTerm = 1, lastIndex = 1): ClusterStatus {
   const members = [...names].map((name) => ({ name, role: name < "a" ? "learner" : "voter" }));
   return { node: { lastTerm, lastIndex }, members } as unknown as ClusterStatus;

@@ -73,7 +73,10 @@ interface Recovery extends RecoveryParts {
   planWholeStore(parts: RecoveryParts): Promise<WholeStore>;
 }
 
-/** Recovers a stopped cluster. @throws LaunchError, leaving the old cluster unchanged */
+/**
+ * Recovers a stopped cluster.
+ * @throws LaunchError, leaving the old cluster unchanged
+ */
 export async function recover(parts: Recovery): Promise<void> {
   const { settings, directory, print } = parts;
   if (settings.recoverTo === "consistent") {
@@ -203,7 +206,10 @@ async function checkTransactions(
   );
 }
 
-/** Checks that the user has named each shard of which nothing is left. @throws LaunchError */
+/**
+ * Checks that the user has named each shard of which nothing is left.
+ * @throws LaunchError
+ */
 function checkAbandoned(
   { settings, directory, print }: RecoveryParts,
   salvaged: { abandonedShards?: readonly number[]; incompleteRanges?: readonly string[] },
@@ -223,7 +229,10 @@ function checkAbandoned(
   );
 }
 
-/** Restores a sharded backup, all or nothing. @throws LaunchError */
+/**
+ * Restores a sharded backup, all or nothing.
+ * @throws LaunchError
+ */
 export async function restoreShards(
   parts: RecoveryParts,
   file: string,

@@ -13,7 +13,10 @@ export interface RestoreParts extends ToolOptions {
   readonly secrets: SecretFiles;
 }
 
-/** Restores a backup into a node. @throws LaunchError if it's rejected; the node stays blank */
+/**
+ * Restores a backup into a node.
+ * @throws LaunchError if it's rejected; the node stays blank
+ */
 export async function restoreNode(node: LocalNode, parts: RestoreParts): Promise<void> {
   const { restoreFile, secrets } = parts;
   writeNodeConfig(node, secrets);

@@ -94,7 +94,10 @@ function summary(status: number, body: string): string {
   }
 }
 
-/** Runs the sample operations. @returns the number of unexpected responses */
+/**
+ * Runs the sample operations.
+ * @returns the number of unexpected responses
+ */
 export async function runSamples(options: SampleOptions): Promise<number> {
   const run = new SampleRun(options);
   try {

@@ -67,7 +67,10 @@ export function createMetrics(view: OperatorView): OperatorMetrics {
   });
 }
 
-/** Runs the operator until `signal` aborts or it can't continue. @throws if a part has a bug */
+/**
+ * Runs the operator until `signal` aborts or it can't continue.
+ * @throws if a part has a bug
+ */
 export async function runOperator(
   options: OperatorOptions,
   signal: AbortSignal,
@@ -204,7 +207,10 @@ class Work {
     view.queue = null;
   }
 
-  /** Creates the dependencies of one reconcile. @param signal cancels its API server requests */
+  /**
+   * Creates the dependencies of one reconcile.
+   * @param signal cancels its API server requests
+   */
   #passParts(signal: AbortSignal): Omit<ReconcileOptions, "members"> {
     const { settings, log } = this.#options;
     const connection = this.#options.connection.within(signal);

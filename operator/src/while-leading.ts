@@ -6,7 +6,10 @@ class LeaseLostError extends Error {
   readonly code = "aborted";
 }
 
-/** Wraps the ports to reject writes without the Lease. @param mayWrite called before each write */
+/**
+ * Wraps the ports to reject writes without the Lease.
+ * @param mayWrite called before each write
+ */
 export function whileLeading(
   { kube, members }: Pick<ReconcileOptions, "kube" | "members">,
   mayWrite: () => boolean,

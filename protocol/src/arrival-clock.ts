@@ -37,7 +37,10 @@ export class ArrivalClock {
   #quietTurns = 0;
   #accepted = 0;
 
-  /** Records a timer tick. @param defer runs a task after this turn, as `setImmediate` does */
+  /**
+   * Records a timer tick.
+   * @param defer runs a task after this turn, as `setImmediate` does
+   */
   beat(nowMs: number, defer: (task: () => void) => void): void {
     const last = this.#beats.at(-1) ?? nowMs;
     if (nowMs - last > UNNOTICED_MS_MAX) {

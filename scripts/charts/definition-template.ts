@@ -25,7 +25,10 @@ export function parseDefinition(text: string): Definition {
   return definition;
 }
 
-/** Converts a CRD into a Helm template. @param text the CRD as YAML */
+/**
+ * Converts a CRD into a Helm template.
+ * @param text the CRD as YAML
+ */
 export function definitionTemplate(text: string): string {
   const { metadata, ...rest } = parseDefinition(text);
   const { apiVersion, kind, ...body } = rest;

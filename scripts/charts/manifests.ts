@@ -185,7 +185,10 @@ export function chartHash(generated: readonly GeneratedFile[]): string {
   return withChart(generated, hashOf);
 }
 
-/** Renders the manifests. @throws Error if Helm is missing and a manifest is outdated */
+/**
+ * Renders the manifests.
+ * @throws Error if Helm is missing and a manifest is outdated
+ */
 export function chartManifests(generated: readonly GeneratedFile[]): readonly GeneratedFile[] {
   return withChart(generated, (directory) => {
     const hash = hashOf(directory);

@@ -72,7 +72,11 @@ function specOf(definition: string): Schema {
 
 const strings: Schema = { type: "object", additionalProperties: { type: "string" } };
 
-/** Builds the values schema. @param definition the CRD as YAML @returns JSON */
+/**
+ * Builds the values schema.
+ * @param definition the CRD as YAML
+ * @returns JSON
+ */
 export function valuesSchema(definition: string): string {
   const { default: _, ...spec } = toJsonSchema(specOf(definition));
   const schema = {

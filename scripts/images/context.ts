@@ -54,7 +54,10 @@ const workspaces: Readonly<Record<ImageName, readonly Workspace[]>> = {
 
 const LICENSE = /^(licen[cs]e|notice|copying|copyright)/i;
 
-/** Copies files and makes them world-readable. @param wanted filters by path within `from` */
+/**
+ * Copies files and makes them world-readable.
+ * @param wanted filters by path within `from`
+ */
 function copyFiles(from: string, to: string, wanted: (path: string) => boolean): void {
   for (const entry of readdirSync(from, { recursive: true, withFileTypes: true })) {
     const source = join(entry.parentPath, entry.name);
@@ -146,7 +149,10 @@ function writeContainerfile({ root, image, directory, revision }: ContextOptions
   return version;
 }
 
-/** Creates an image's build context. @throws Error if a package or its binary is missing */
+/**
+ * Creates an image's build context.
+ * @throws Error if a package or its binary is missing
+ */
 export async function makeContext(options: ContextOptions): Promise<ContextSummary> {
   const { image, directory } = options;
   rmSync(directory, { recursive: true, force: true });

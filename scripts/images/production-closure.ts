@@ -53,7 +53,10 @@ function needsOf(one: LockedPackage): readonly (readonly [string, boolean])[] {
   ];
 }
 
-/** Returns all production dependencies of `workspaces`. @throws Error if the lock lacks one */
+/**
+ * Returns all production dependencies of `workspaces`.
+ * @throws Error if the lock lacks one
+ */
 export function productionClosure(lock: Lock, workspaces: readonly string[]): Closure {
   const waiting = [...workspaces];
   const found = new Set(waiting);

@@ -133,7 +133,10 @@ function compileBinding({ directory, source }: Workshop): readonly string[] {
   return ["binding.o", "older.o"];
 }
 
-/** Compiles and links the binding. @returns the finished binary */
+/**
+ * Compiles and links the binding.
+ * @returns the finished binary
+ */
 function build(shop: Workshop): string {
   const { directory, system } = shop;
   const archives = [

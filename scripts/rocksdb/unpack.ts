@@ -11,7 +11,10 @@ const directory = import.meta.dirname;
 export const packedBinary: string = join(directory, "linux-arm64.node.zst");
 export const licences: string = join(directory, "linux-arm64.licences.txt");
 
-/** Installs RocksDB's arm64 binary. @param root the repository, with its packages installed */
+/**
+ * Installs RocksDB's arm64 binary.
+ * @param root the repository, with its packages installed
+ */
 export function unpackRocks(root: string): void {
   const target = join(root, "node_modules/rocksdb/prebuilds/linux-arm64");
   mkdirSync(target, { recursive: true });

@@ -79,7 +79,10 @@ function toTransaction(changes: Model["latestChanges"], cipher: ValueCipher): ob
   return { Type: "txn", Txn: { OperationsOnSuccess: success } };
 }
 
-/** Returns a node's commands in order. @param node must be stopped, with everything applied */
+/**
+ * Returns a node's commands in order.
+ * @param node must be stopped, with everything applied
+ */
 export function readAppliedCommands(node: TestNode): readonly object[] {
   const translator = new Translator(node.keyRing);
   return readLog(node).flatMap((entry) => {

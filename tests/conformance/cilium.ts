@@ -57,7 +57,10 @@ function build(): string {
   });
 }
 
-/** Runs Cilium's tests. @param only a regular expression for test names */
+/**
+ * Runs Cilium's tests.
+ * @param only a regular expression for test names
+ */
 export function runCiliumTests(only: string, isSharded = false): Promise<readonly Result[]> {
   // Separate the locks from the keys that they guard.
   const cuts = isSharded ? ["locks/", "unit-test/", "foo/"] : null;

@@ -76,7 +76,10 @@ function mask(output: string): string {
   );
 }
 
-/** Runs an etcdctl command. @returns the masked output and the exit status */
+/**
+ * Runs an etcdctl command.
+ * @returns the masked output and the exit status
+ */
 async function run(command: string, env: NodeJS.ProcessEnv): Promise<string> {
   const child = spawn("bash", ["--norc", "-c", command], { env, timeout: 60_000 });
   const lines = endless.find(([pattern]) => pattern.test(command))?.[1] ?? Number.POSITIVE_INFINITY;

@@ -22,7 +22,8 @@ export function fetchModule(module: string, version: string): string {
 }
 
 /**
- * Builds a program unless it's cached. @param sources its inputs, which are part of the cache key
+ * Builds a program unless it's cached.
+ * @param sources its inputs, which are part of the cache key
  * @param make builds it at the given path
  */
 export function buildOnce(name: string, sources: string, make: (path: string) => void): string {
@@ -47,7 +48,10 @@ export interface Run {
   readonly only: string;
 }
 
-/** Runs a Go test binary. @returns the results of its tests and subtests */
+/**
+ * Runs a Go test binary.
+ * @returns the results of its tests and subtests
+ */
 export async function runTests(program: string, run: Run): Promise<readonly Result[]> {
   const args = ["-test.v", "-test.timeout=60m", `-test.run=${run.only}`];
   const child = spawn(program, args, { env: { ...process.env, ...run.env }, cwd: run.cwd });

@@ -30,7 +30,10 @@ function toResult([, section, name = "", inner = ""]: RegExpExecArray): Result {
   };
 }
 
-/** Runs h2spec. @param only the section to run, such as `http2/6.9` */
+/**
+ * Runs h2spec.
+ * @param only the section to run, such as `http2/6.9`
+ */
 export async function runH2spec(only: string): Promise<readonly Result[]> {
   const program = build();
   const report = `${program}.xml`;

@@ -92,7 +92,10 @@ function build(): string {
   });
 }
 
-/** Runs the tests of etcd's recipes. @param only a regular expression for test names */
+/**
+ * Runs the tests of etcd's recipes.
+ * @param only a regular expression for test names
+ */
 export function runRecipeTests(only: string, isSharded = false): Promise<readonly Result[]> {
   // These cuts separate `leasing`'s own keys from the data, and the accounts of the STM tests.
   const cuts = isSharded ? ["pfx/", "foo", "foo-1", "accts/1"] : null;

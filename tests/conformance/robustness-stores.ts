@@ -147,7 +147,10 @@ export class RobustnessStores {
     );
   });
 
-  /** Starts the server that provides stores. @returns its URL */
+  /**
+   * Starts the server that provides stores.
+   * @returns its URL
+   */
   async listen(): Promise<string> {
     return `http://127.0.0.1:${await listenOn(this.#server)}`;
   }

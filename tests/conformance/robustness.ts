@@ -46,7 +46,10 @@ function build(): string {
   });
 }
 
-/** Runs etcd's robustness tests. @param only a regular expression for test names */
+/**
+ * Runs etcd's robustness tests.
+ * @param only a regular expression for test names
+ */
 export async function runRobustnessTests(only: string): Promise<readonly Result[]> {
   const program = build();
   const stores = new RobustnessStores();

@@ -32,7 +32,10 @@ function build(): string {
   });
 }
 
-/** Runs the Kubernetes storage tests. @param only a regular expression for test names */
+/**
+ * Runs the Kubernetes storage tests.
+ * @param only a regular expression for test names
+ */
 export function runStorageTests(only: string, isSharded = false): Promise<readonly Result[]> {
   const cuts = isSharded ? ["/pods/", "/pods/second/", "compact_rev_key"] : null;
   return runOnNewStores(build(), { cwd: join(cache, "apiserver", TESTED), only, cuts });

@@ -132,7 +132,10 @@ class NewStores {
     });
   }
 
-  /** Starts the server that creates stores. @returns its URL */
+  /**
+   * Starts the server that creates stores.
+   * @returns its URL
+   */
   async listen(): Promise<string> {
     return `http://127.0.0.1:${await listenOn(this.#server)}/`;
   }

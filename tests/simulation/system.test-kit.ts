@@ -39,7 +39,10 @@ export interface System {
 /** The source directory of the real node, without mutations. */
 export const shippedSource: string = join(import.meta.dirname, "../../node/src");
 
-/** Loads the code to simulate. @param source a directory like node/src */
+/**
+ * Loads the code to simulate.
+ * @param source a directory like node/src
+ */
 export async function loadSystem(source: string): Promise<System> {
   const load = async <T>(path: string): Promise<T> =>
     (await import(pathToFileURL(join(source, path)).href)) as T;

@@ -9,7 +9,10 @@ import { SIMULATED_STORAGE } from "../../node/testing/storage/simulated.ts";
 /** The simulated time limit for any wait in these tests. */
 export const WITHIN_US = 30_000_000;
 
-/** Starts three replicas. @param keys each node's key ring. By default, nothing is encrypted. */
+/**
+ * Starts three replicas.
+ * @param keys each node's key ring. By default, nothing is encrypted.
+ */
 export async function startTrio(
   options: Partial<ReplicaOptions> = {},
   keys?: (id: NodeId) => SealingKeys,

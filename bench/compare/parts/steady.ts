@@ -30,7 +30,10 @@ const metrics = [
 
 type Result = Readonly<Record<"cpuMicros" | "p50" | "p99", number>>;
 
-/** Measures the steady load. @returns a Markdown table with each metric's median, and a chart */
+/**
+ * Measures the steady load.
+ * @returns a Markdown table with each metric's median, and a chart
+ */
 export async function measureSteady(
   { sizes }: BenchContext,
   both: Both<RunningSystem>,

@@ -21,7 +21,10 @@ const healthy: ShardBackupStatus = {
 
 const store = { timeline: "c", parent: null, otherTimelines: [], periods: [] };
 
-/** Runs `kv`. @param responses the shards in each status response; the last one is repeated */
+/**
+ * Runs `kv`.
+ * @param responses the shards in each status response; the last one is repeated
+ */
 async function run(command: string, responses: readonly Partial<ShardBackupStatus>[][]) {
   const node = await startBackend("a");
   const methods: unknown[] = [];

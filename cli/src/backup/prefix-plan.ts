@@ -118,7 +118,10 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
   return { revision, keys };
 }
 
-/** Visits each backed-up key, renamed to the target prefix. @returns the backup's revision */
+/**
+ * Visits each backed-up key, renamed to the target prefix.
+ * @returns the backup's revision
+ */
 export async function readDump(
   parts: Pick<PlanParts, "prefix" | "into" | "dump">,
   visit: (key: ArchivedKey) => Promise<void>,

@@ -21,7 +21,10 @@ export class PrefixWriter {
     this.#client = client;
   }
 
-  /** Writes the batches. @param onProgress called between transactions; may throw to stop */
+  /**
+   * Writes the batches.
+   * @param onProgress called between transactions; may throw to stop
+   */
   async apply(batches: AsyncIterable<Batch>, onProgress: () => Promise<void>): Promise<void> {
     const queue: Batch[] = [];
     const drain = async (): Promise<void> => {
@@ -58,7 +61,10 @@ export class PrefixWriter {
     return only === undefined || isTolerated(only) ? null : only;
   }
 
-  /** Sends a batch. @returns smaller batches to send instead, if the batch had no effect */
+  /**
+   * Sends a batch.
+   * @returns smaller batches to send instead, if the batch had no effect
+   */
   async #send<Write extends PlannedWrite>(batch: readonly Write[]): Promise<readonly Write[][]> {
     try {
       const { succeeded } = await this.#client.txn(toTransaction(batch));

@@ -47,7 +47,10 @@ export function keysInEffect(ring: KeyRingDocument, configured: readonly string[
   return [...new Set(configured.map((key) => ring.replacedRecoveryKeys?.[key] ?? key))];
 }
 
-/** Replaces a recovery key in a key ring. @returns the same ring if it's already replaced */
+/**
+ * Replaces a recovery key in a key ring.
+ * @returns the same ring if it's already replaced
+ */
 export function replaceInRing(ring: KeyRingDocument, change: Replacement): KeyRingDocument {
   const { configured, recipient } = change;
   const replaced = ring.replacedRecoveryKeys ?? {};
@@ -81,7 +84,10 @@ export function replaceInRing(ring: KeyRingDocument, change: Replacement): KeyRi
   };
 }
 
-/** Returns a public key. @param key the public key itself, or a file with the private key */
+/**
+ * Returns a public key.
+ * @param key the public key itself, or a file with the private key
+ */
 async function publicKeyOf(session: Session, key: string, command: "keygen" | "recipient") {
   if (key.startsWith("AGE-SECRET-KEY"))
     throw new UsageError("pass a private key's file, or its public key");

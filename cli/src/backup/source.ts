@@ -42,7 +42,10 @@ export function hasArchive(session: Session, words: readonly string[]): boolean 
   return configuredUrl(session, words) !== undefined;
 }
 
-/** Returns the archive's URL. @throws UsageError if no archive is configured */
+/**
+ * Returns the archive's URL.
+ * @throws UsageError if no archive is configured
+ */
 export function archiveUrl(session: Session, words: readonly string[]): string {
   const url = configuredUrl(session, words);
   if (url !== undefined && /^(file|s3):\/\//.test(url)) return url;
@@ -83,7 +86,10 @@ export function localKeys(session: Session): ToolFlags {
   };
 }
 
-/** Parses a restore target. @throws UsageError that names the flag */
+/**
+ * Parses a restore target.
+ * @throws UsageError that names the flag
+ */
 export function targetOf(text: string, name: string): RestoreTarget {
   assertNamed(name, text);
   const target = parseTarget(text, Date.now());

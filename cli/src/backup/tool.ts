@@ -36,7 +36,10 @@ export function withSignal<T>(
   return withStops(({ interrupt }) => task(AbortSignal.any([interrupt.signal, ...signals])));
 }
 
-/** Runs the backup tool. @returns the JSON document that it prints */
+/**
+ * Runs the backup tool.
+ * @returns the JSON document that it prints
+ */
 export function runTool<T>(
   session: Session,
   words: readonly string[],

@@ -66,7 +66,10 @@ export class AuditChain {
     this.#lineOfFile = 0;
   }
 
-  /** Checks the next line. @param line including its line break, if it has one */
+  /**
+   * Checks the next line.
+   * @param line including its line break, if it has one
+   */
   take(line: Buffer): void {
     this.#lineOfFile += 1;
     const text = line.toString("utf8").replace(/\n$/, "");

@@ -55,7 +55,10 @@ export async function* filesOf(path: string): AsyncGenerator<LogFile> {
   yield { name: path, file: last };
 }
 
-/** Reads the `.head` file, which says where the audit log ends. @throws Error if it's missing */
+/**
+ * Reads the `.head` file, which says where the audit log ends.
+ * @throws Error if it's missing
+ */
 async function readHead(path: string): Promise<AuditPosition> {
   const head = auditPositionOf((await readFile(`${path}.head`, "utf8")).trimEnd());
   if (head === null) throw new Error(`${path}.head doesn't say where the log ends`);

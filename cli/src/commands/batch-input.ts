@@ -41,7 +41,10 @@ export function parseBatchLines(bytes: Uint8Array): BatchItem[] {
     .flatMap((line, i) => (line.trim() === "" ? [] : [parseBatchLine(line, i + 1)]));
 }
 
-/** Parses one JSON line of a batch. @param number the line number, for error messages */
+/**
+ * Parses one JSON line of a batch.
+ * @param number the line number, for error messages
+ */
 export function parseBatchLine(line: string, number: number): BatchItem {
   const item = toItem(parseFields(line, number));
   if (item !== null) return item;

@@ -250,7 +250,10 @@ async function checkShard(
   }
 }
 
-/** Prints and checks the store's restorable point. @param isUp whether all shards are available */
+/**
+ * Prints and checks the store's restorable point.
+ * @param isUp whether all shards are available
+ */
 async function checkBackups(session: Session, isUp: boolean): Promise<readonly Finding[]> {
   try {
     const status = await session.withClient(({ admin }) =>

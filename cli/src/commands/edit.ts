@@ -12,7 +12,10 @@ import { printDiff } from "../output/print-diff.ts";
 import { actionOf, type Session } from "../session.ts";
 import type { CliStreams } from "../streams.ts";
 
-/** Returns a value as text. @throws UsageError for bytes that an editor would damage */
+/**
+ * Returns a value as text.
+ * @throws UsageError for bytes that an editor would damage
+ */
 function editableText(entry: Entry | null): string {
   const text = entry === null ? "" : textOf(entry.value);
   if (text !== null) return text;
@@ -33,7 +36,10 @@ function withoutAddedBreak(before: string, after: string): string {
   return after.replace(before.endsWith("\r") ? /\n$/ : /\r?\n$/, "");
 }
 
-/** Reads the file that the editor saved. @throws Error if it isn't valid UTF-8 */
+/**
+ * Reads the file that the editor saved.
+ * @throws Error if it isn't valid UTF-8
+ */
 async function readText(path: string): Promise<string> {
   const text = textOf(await readFile(path));
   if (text !== null) return text;

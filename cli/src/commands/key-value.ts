@@ -163,7 +163,10 @@ export function toDocument(entry: Entry, keysOnly: boolean): Record<string, unkn
   };
 }
 
-/** Returns the range that the flags name, or null. @throws UsageError if it's incomplete */
+/**
+ * Returns the range that the flags name, or null.
+ * @throws UsageError if it's incomplete
+ */
 function rangeToDelete(flags: DeleteFlags): RangeToDelete | null {
   const { prefix, start, end } = rangeOf(flags);
   const forms: RangeToDelete[] = [];

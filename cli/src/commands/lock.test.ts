@@ -6,7 +6,10 @@ import { exitCodes } from "../exit-codes.ts";
 
 const own = { key: "job/7", modRevision: 5, createRevision: 5, version: 1 };
 
-/** Fakes a node with an uncontended lock. @param renewal its response to a lease renewal */
+/**
+ * Fakes a node with an uncontended lock.
+ * @param renewal its response to a lease renewal
+ */
 function unlocked(
   ttlMs: number,
   renewal: { readonly status: number; readonly body: object },

@@ -49,7 +49,10 @@ export interface Stops {
   pass: (signal: NodeJS.Signals) => void;
 }
 
-/** Runs a command while a lock is held. @throws CommandFailedError with its exit code */
+/**
+ * Runs a command while a lock is held.
+ * @throws CommandFailedError with its exit code
+ */
 async function runWith(
   lock: Lock,
   command: readonly string[],

@@ -39,7 +39,10 @@ export async function list(session: Session): Promise<void> {
   await session.printTable([["NAME", "VERBS", "KEYS"], ...rows]);
 }
 
-/** Returns the permissions that the flags describe, which may be none. @throws UsageError */
+/**
+ * Returns the permissions that the flags describe, which may be none.
+ * @throws UsageError
+ */
 export function permissionsOf(session: Session, flags: PermissionFlags): readonly Permission[] {
   if (flags.allKeys && flags.prefix) {
     throw new UsageError("--prefix and --all-keys are mutually exclusive");

@@ -12,7 +12,10 @@ export const SHARD_OPTION = ["--shard <number>", "the shard, in a sharded store"
 /** Maximum attempts per shard, so that a shard that is down doesn't delay the whole report. */
 const SHARD_ATTEMPTS_MAX = 3;
 
-/** Returns the shard that `--shard` names, or null without the flag. @throws UsageError */
+/**
+ * Returns the shard that `--shard` names, or null without the flag.
+ * @throws UsageError
+ */
 export function givenShard({ flags }: Session): ShardOptions | null {
   return flags.shard === undefined ? null : { shard: parseShard(flags.shard) };
 }
@@ -21,7 +24,10 @@ export async function isSharded(client: KVStoreClient): Promise<boolean> {
   return (await client.cluster()).shard !== undefined;
 }
 
-/** Finds a member's shard by its name. @throws UsageError if it could be in several */
+/**
+ * Finds a member's shard by its name.
+ * @throws UsageError if it could be in several
+ */
 export async function shardOf(
   client: KVStoreClient,
   member: MemberRef | null,

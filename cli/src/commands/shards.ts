@@ -194,7 +194,10 @@ class MoveWaiter {
     this.#endsAtMs = performance.now() + limitMs;
   }
 
-  /** Requests the move and waits until it ends. @throws Error if the move was canceled */
+  /**
+   * Requests the move and waits until it ends.
+   * @throws Error if the move was canceled
+   */
   async run({ admin }: KVStoreClient): Promise<void> {
     const request = (): Promise<ShardsResponse> => admin.moveRange(this.#goal);
     let status = await request().catch((error: unknown) => {

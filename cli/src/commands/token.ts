@@ -19,7 +19,10 @@ interface TokenFlags {
   readonly audience?: string;
 }
 
-/** Returns the grants that `--prefix` and `--verbs` describe. @throws UsageError */
+/**
+ * Returns the grants that `--prefix` and `--verbs` describe.
+ * @throws UsageError
+ */
 export function grantsOf(
   flags: Pick<TokenFlags, "prefix" | "verbs">,
   currentPrefix: string,

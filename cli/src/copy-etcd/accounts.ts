@@ -35,7 +35,10 @@ export interface CopiedAccounts {
 
 const SERVICE = "etcdserverpb.Auth";
 
-/** Reads the users and roles of a running store. @throws EtcdError */
+/**
+ * Reads the users and roles of a running store.
+ * @throws EtcdError
+ */
 export async function readAccounts(client: EtcdClient): Promise<Accounts> {
   const userList = [auth.AuthUserListRequest, auth.AuthUserListResponse] as const;
   const roleList = [auth.AuthRoleListRequest, auth.AuthRoleListResponse] as const;
@@ -55,7 +58,10 @@ export async function readAccounts(client: EtcdClient): Promise<Accounts> {
   };
 }
 
-/** Adds the users and roles that the target lacks. It must be a KVCluster. @throws EtcdError */
+/**
+ * Adds the users and roles that the target lacks. It must be a KVCluster.
+ * @throws EtcdError
+ */
 export async function copyAccounts(source: Accounts, target: EtcdClient): Promise<CopiedAccounts> {
   const existing = await readAccounts(target);
   const needPassword: string[] = [];

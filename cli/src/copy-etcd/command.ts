@@ -33,7 +33,10 @@ interface CopyFlags {
   readonly toUserFile?: string;
 }
 
-/** Parses a list of endpoint URLs. @throws UsageError */
+/**
+ * Parses a list of endpoint URLs.
+ * @throws UsageError
+ */
 function parseUrls(text: string, name: string): readonly string[] {
   const urls = text.split(",").map((one) => one.trim());
   for (const url of urls) {
@@ -172,7 +175,10 @@ async function abandon({ session, target }: Run): Promise<void> {
   await session.print(document, `The target accepts clients now, with ${state}`);
 }
 
-/** Returns why the copy can't keep etcd's revisions, or null. @throws Error if it can't copy */
+/**
+ * Returns why the copy can't keep etcd's revisions, or null.
+ * @throws Error if it can't copy
+ */
 async function findReasonToMerge({ source, target, flags }: Run): Promise<string | null> {
   const id = await source.identify();
   try {

@@ -77,7 +77,10 @@ function transact(client: EtcdClient, branches: Partial<TxnRequest>): Promise<Tx
   return client.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse], request);
 }
 
-/** Reads one key. @param revision 0 for the newest */
+/**
+ * Reads one key.
+ * @param revision 0 for the newest
+ */
 export function readKey(
   client: EtcdClient,
   key: Uint8Array,
@@ -109,7 +112,10 @@ export function bytesOf(kvs: readonly KeyValue[]): number {
   );
 }
 
-/** Yields a range's keys. @param revision 0 reads each page at the newest revision */
+/**
+ * Yields a range's keys.
+ * @param revision 0 reads each page at the newest revision
+ */
 export async function* readKeys(
   client: EtcdClient,
   range: Range,
@@ -236,7 +242,10 @@ export class Writer {
   /** The revision at which the source store created the keys in the pending transaction. */
   #createdAt: bigint | null = null;
 
-  /** Creates a writer. @param copyLease copies a lease to the target; false if it has ended */
+  /**
+   * Creates a writer.
+   * @param copyLease copies a lease to the target; false if it has ended
+   */
   constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>) {
     this.#client = client;
     this.#copyLease = copyLease;

@@ -18,7 +18,10 @@ const STEP_BYTES_MAX = 512 * 1024;
 /** After this many retries due to compactions, the import skips to the newest revision. */
 const ROUNDS_WITH_HISTORY = 3;
 
-/** Reads the import's progress from the target. @throws EtcdError UNIMPLEMENTED for an etcd */
+/**
+ * Reads the import's progress from the target.
+ * @throws EtcdError UNIMPLEMENTED for an etcd
+ */
 export function readProgress(target: EtcdClient): Promise<ImportProgress> {
   return target.call("kvclusterpb.Import/Progress", [Empty, ImportProgress], {});
 }

@@ -40,7 +40,10 @@ export class LeaseCopies {
     return this.#gaps;
   }
 
-  /** Copies a lease. @returns false if it has ended in the source, which deletes its keys */
+  /**
+   * Copies a lease.
+   * @returns false if it has ended in the source, which deletes its keys
+   */
   async copy(id: bigint, nowMs: number): Promise<boolean> {
     if (this.#copies.has(id)) return true;
     const ttlSeconds = await this.#originalTtl(id);
@@ -88,7 +91,10 @@ export class LeaseCopies {
     }
   }
 
-  /** Renews a lease in the target. @returns whether the target has the lease */
+  /**
+   * Renews a lease in the target.
+   * @returns whether the target has the lease
+   */
   async #keepAlive(id: bigint): Promise<boolean> {
     const codecs = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
     const method = "etcdserverpb.Lease/LeaseKeepAlive";

@@ -34,7 +34,10 @@ export function hasOrderedProgress(version: string): boolean {
   return major !== 3 || minor > 5 || (minor === 5 && patch >= 13) || (minor === 4 && patch >= 31);
 }
 
-/** Lists the IDs of all leases. @throws EtcdError */
+/**
+ * Lists the IDs of all leases.
+ * @throws EtcdError
+ */
 export async function listLeases(client: EtcdClient): Promise<readonly bigint[]> {
   const codecs = [LeaseLeasesRequest, LeaseLeasesResponse] as const;
   const { leases } = await client.call("etcdserverpb.Lease/LeaseLeases", codecs, {});

@@ -19,7 +19,10 @@ const PART_BYTES = 4 * 1024 * 1024;
 /** The snapshot's metadata keys that hold etcd's finished and scheduled compact revisions. */
 const COMPACTION_ROWS = ["finishedCompactRev", "scheduledCompactRev"];
 
-/** Verifies the checksum. @throws Error unless the file ends with the digest of the rest */
+/**
+ * Verifies the checksum.
+ * @throws Error unless the file ends with the digest of the rest
+ */
 async function checkDigest(file: FileHandle, end: number): Promise<string> {
   if (end > 0) {
     const hash = createHash("sha256");
@@ -63,7 +66,10 @@ export class SnapshotSource implements Source {
     for (const { key } of file.rows("key")) this.#newest = later(this.#newest, key);
   }
 
-  /** Opens and verifies a snapshot. The file must stay open. @throws Error if it's damaged */
+  /**
+   * Opens and verifies a snapshot. The file must stay open.
+   * @throws Error if it's damaged
+   */
   static async open(file: FileHandle): Promise<SnapshotSource> {
     const end = (await file.stat()).size - DIGEST_BYTES;
     const digest = await checkDigest(file, end);

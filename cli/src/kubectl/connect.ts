@@ -44,7 +44,10 @@ export interface FoundCluster {
   readonly kubectl: Kubectl;
 }
 
-/** Finds a KVCluster and its shards. @throws NotFoundError that lists the existing ones */
+/**
+ * Finds a KVCluster and its shards.
+ * @throws NotFoundError that lists the existing ones
+ */
 export async function findCluster(
   name: string,
   given: PluginFlags,
@@ -98,7 +101,10 @@ async function acceptsPlainHttp(kubectl: Kubectl, pods: readonly string[]): Prom
 /** How often a token is replaced. It lasts an hour, and a lock or a watch may last longer. */
 const TOKEN_MS = 600_000;
 
-/** Returns a getter that renews its auth token periodically. @throws if the first fetch fails */
+/**
+ * Returns a getter that renews its auth token periodically.
+ * @throws if the first fetch fails
+ */
 export async function keepFresh(ask: () => Promise<string>): Promise<() => Promise<string>> {
   let token = await ask();
   let askedAtMs = Date.now();

@@ -40,12 +40,19 @@ export class Kubectl {
     this.#streams = streams;
   }
 
-  /** Runs kubectl. @returns its standard output @throws Error with its standard error */
+  /**
+   * Runs kubectl.
+   * @returns its standard output
+   * @throws Error with its standard error
+   */
   async run(...args: readonly string[]): Promise<string> {
     return await this.#run(args, null);
   }
 
-  /** Creates a Kubernetes object. @returns the object as the API server has stored it */
+  /**
+   * Creates a Kubernetes object.
+   * @returns the object as the API server has stored it
+   */
   async create(object: object): Promise<unknown> {
     const args = ["create", "--filename=-", "--output=json"];
     return JSON.parse(await this.#run(args, JSON.stringify(object)));

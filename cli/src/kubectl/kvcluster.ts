@@ -51,7 +51,10 @@ export interface Store {
   readonly shards: readonly Shard[];
 }
 
-/** Reads a store's shards, except any being recreated. @param named any shard of the store */
+/**
+ * Reads a store's shards, except any being recreated.
+ * @param named any shard of the store
+ */
 export async function getStore(kubectl: Kubectl, named: KVCluster): Promise<Store> {
   const parent = named.shard === 0 ? named : await getCluster(kubectl, named.store);
   const names = parent.reports.map(({ name }) => name);
@@ -67,7 +70,10 @@ export async function getStore(kubectl: Kubectl, named: KVCluster): Promise<Stor
   return { parent, shards };
 }
 
-/** Reads a KVCluster. @throws NotFoundError that lists the existing ones */
+/**
+ * Reads a KVCluster.
+ * @throws NotFoundError that lists the existing ones
+ */
 export async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
   try {
     return decodeCluster(await kubectl.get(RESOURCE, name));

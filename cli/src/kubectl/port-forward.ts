@@ -54,7 +54,10 @@ export class PodForwards implements AsyncDisposable {
   readonly #forwards = new Map<string, Forward>();
   #isClosed = false;
 
-  /** Connects to a pod's port. @param pod a pod name in the namespace of `kubectl` */
+  /**
+   * Connects to a pod's port.
+   * @param pod a pod name in the namespace of `kubectl`
+   */
   async connect(kubectl: Kubectl, pod: string, port: number): Promise<Socket> {
     const socket = connect(await this.#open(kubectl, pod, port), "127.0.0.1");
     socket.setNoDelay(true);
@@ -62,7 +65,10 @@ export class PodForwards implements AsyncDisposable {
     return socket;
   }
 
-  /** Starts a port forward, to check that the pod is reachable. @throws with kubectl's reason */
+  /**
+   * Starts a port forward, to check that the pod is reachable.
+   * @throws with kubectl's reason
+   */
   async open(kubectl: Kubectl, pod: string, port: number): Promise<void> {
     await this.#open(kubectl, pod, port);
   }

@@ -124,7 +124,11 @@ async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Prom
   await kubectl.patch(RESOURCE, name, { metadata: { annotations } });
 }
 
-/** Waits for the promotion. @returns null at the deadline @throws Error if waiting can't help */
+/**
+ * Waits for the promotion.
+ * @returns null at the deadline
+ * @throws Error if waiting can't help
+ */
 function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
   const { session, name } = promotion;
   let shown = "";

@@ -277,7 +277,10 @@ function describeQuorum(rollback: Exclude<Rollback, true>): string {
   );
 }
 
-/** Describes a recovery without a survivor. @throws Error if there is nothing to recover from */
+/**
+ * Describes a recovery without a survivor.
+ * @throws Error if there is nothing to recover from
+ */
 function describeRebuild({ otherShards = [], archive, abandons }: Surroundings): readonly string[] {
   if (otherShards.length === 0 || (archive !== "read" && !abandons)) {
     const mayAbandon = otherShards.some(({ shard }) => shard === 0);
@@ -390,7 +393,10 @@ interface Recovery {
   readonly skipped: readonly string[];
 }
 
-/** Starts a recovery. @returns the name of the new KVRestore, or null after a dry run */
+/**
+ * Starts a recovery.
+ * @returns the name of the new KVRestore, or null after a dry run
+ */
 async function start(recovery: Recovery, parts: PluginParts): Promise<string | null> {
   const { session, kubectl, cluster, found, flags, skipped } = recovery;
   const { name, namespace, clusterId } = cluster;

@@ -33,7 +33,10 @@ const patterns: readonly (readonly [RegExp, string])[] = [
   ...named,
 ];
 
-/** Removes secrets from a text. @param secrets known values to remove, whatever their form */
+/**
+ * Removes secrets from a text.
+ * @param secrets known values to remove, whatever their form
+ */
 export function redactText(text: string, secrets: readonly string[]): string {
   const known = secrets
     .filter((secret) => secret !== "")

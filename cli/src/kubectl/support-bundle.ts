@@ -145,7 +145,10 @@ async function readMetrics({ kubectl, forwards }: Collection, pod: string): Prom
   });
 }
 
-/** Lists the support bundle's per-node files. @param reached a connection or its error */
+/**
+ * Lists the support bundle's per-node files.
+ * @param reached a connection or its error
+ */
 function nodesOf(
   collection: Collection,
   reached: ReachedCluster | Error,
@@ -183,7 +186,10 @@ interface Writing {
   readonly signal: AbortSignal;
 }
 
-/** Writes the files. @returns those that couldn't be collected, with the reason */
+/**
+ * Writes the files.
+ * @returns those that couldn't be collected, with the reason
+ */
 async function write(
   directory: string,
   files: Readonly<Record<string, Contents>>,

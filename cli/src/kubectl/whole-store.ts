@@ -16,7 +16,10 @@ export function describeChoice({ hasArchive }: KVCluster): string {
   ].join("\n");
 }
 
-/** Builds the KVCluster that restores a store's archive. @param store the parent's KVCluster */
+/**
+ * Builds the KVCluster that restores a store's archive.
+ * @param store the parent's KVCluster
+ */
 export function restoredManifestOf(store: unknown): object {
   const { apiVersion, kind, metadata, spec, status } = Object(store);
   const timeline = status?.backup?.timeline;

@@ -23,7 +23,10 @@ interface LoginFlags {
   readonly scopes?: string;
 }
 
-/** Returns the context to save the login under. @throws UsageError if the cluster has none */
+/**
+ * Returns the context to save the login under.
+ * @throws UsageError if the cluster has none
+ */
 function contextNameOf({ flags, streams }: Session): string {
   assertNamed("--context", flags.context);
   const name = currentContext(flags, streams.env);

@@ -167,7 +167,10 @@ export async function signIn(
   }
 }
 
-/** Renews a sign-in with its OAuth refresh token. @throws KVClientError CREDENTIALS */
+/**
+ * Renews a sign-in with its OAuth refresh token.
+ * @throws KVClientError CREDENTIALS
+ */
 export async function renew(registration: Registration, before: Tokens): Promise<Tokens> {
   try {
     const { refreshToken } = before;
@@ -187,7 +190,10 @@ export async function renew(registration: Registration, before: Tokens): Promise
   }
 }
 
-/** Revokes the sign-in at the provider, if possible. @throws KVClientError CREDENTIALS */
+/**
+ * Revokes the sign-in at the provider, if possible.
+ * @throws KVClientError CREDENTIALS
+ */
 export async function revoke(registration: Registration, { refreshToken }: Tokens): Promise<void> {
   try {
     const server = await discover(registration);

@@ -18,7 +18,10 @@ const RENEW_BEFORE_MS = 30_000;
 const LOCK_MS_MAX = 60_000;
 const LOCK_POLL_MS = 100;
 
-/** Returns the path of a saved login. @throws CREDENTIALS if there is no config directory */
+/**
+ * Returns the path of a saved login.
+ * @throws CREDENTIALS if there is no config directory
+ */
 export function loginPath(env: Environment, context: string): string {
   const config = contextPath(env);
   if (config !== null) return join(dirname(config), "logins", `${context}.json`);
@@ -75,7 +78,10 @@ async function withLock<T>(path: string, task: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Returns a valid token for a request. @throws KVClientError CREDENTIALS with advice */
+/**
+ * Returns a valid token for a request.
+ * @throws KVClientError CREDENTIALS with advice
+ */
 export async function currentToken(env: Environment, context: string): Promise<string> {
   const path = loginPath(env, context);
   const saved = readLogin(path);

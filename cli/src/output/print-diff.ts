@@ -2,7 +2,10 @@
 import type { Session } from "../session.ts";
 import { escapeControls } from "./yaml.ts";
 
-/** Prints a diff of two values. @param after null if the key was deleted or isn't text */
+/**
+ * Prints a diff of two values.
+ * @param after null if the key was deleted or isn't text
+ */
 export async function printDiff(
   session: Session,
   before: string,

@@ -64,7 +64,10 @@ function follow(position: Position, word: string): Position {
   return { ...position, arguments: position.arguments + 1 };
 }
 
-/** Completes a command line. @param words the words after `kv`; the last may be partial */
+/**
+ * Completes a command line.
+ * @param words the words after `kv`; the last may be partial
+ */
 export function complete(program: Command, words: readonly string[]): Completion {
   const typed = words.at(-1) ?? "";
   const start: Position = { command: program, arguments: 0, option: null, flags: {} };

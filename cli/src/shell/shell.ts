@@ -78,7 +78,10 @@ class Shell {
     return `${cluster} ${this.#flags.currentPrefix ?? ""}`.trimEnd();
   }
 
-  /** Runs one line and prints any error. @returns the exit code */
+  /**
+   * Runs one line and prints any error.
+   * @returns the exit code
+   */
   async run(line: string, ask: ShellStreams["ask"]): Promise<number> {
     const stopped = new AbortController();
     const others = process.listenerCount("SIGINT");

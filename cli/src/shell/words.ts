@@ -4,7 +4,10 @@ import { UsageError } from "../exit-codes.ts";
 /** A piece of a word: in single quotes, in double quotes, a quoted character, or plain text. */
 const PIECE = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)/suy;
 
-/** Splits a line into words. A comment has none. @throws UsageError for an unclosed quote */
+/**
+ * Splits a line into words. A comment has none.
+ * @throws UsageError for an unclosed quote
+ */
 export function wordsOf(line: string): readonly string[] {
   const words: string[] = [];
   let at = 0;

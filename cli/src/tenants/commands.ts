@@ -46,7 +46,10 @@ export async function list(session: Session): Promise<void> {
   if (failure !== undefined) throw failure;
 }
 
-/** Finds a tenant by its name or its prefix. @throws NotFoundError */
+/**
+ * Finds a tenant by its name or its prefix.
+ * @throws NotFoundError
+ */
 async function find(
   { admin }: KVStoreClient,
   name: string,

@@ -42,7 +42,10 @@ function lastDeletions(changes: readonly Change[]): readonly Change[] {
   return [...run.values()];
 }
 
-/** Returns the revision before the target's last deletion began. @throws NotFoundError */
+/**
+ * Returns the revision before the target's last deletion began.
+ * @throws NotFoundError
+ */
 export async function findMoment(target: Target, history: TargetHistory): Promise<number> {
   const terminating = history.live.filter(({ isTerminating }) => isTerminating);
   const isOne = target.name !== null;

@@ -263,7 +263,10 @@ function byOwner<T>(things: readonly T[], itemOf: (thing: T) => StoredItem): Map
   return groups;
 }
 
-/** Plans an undo. @throws UsageError if the objects would have no namespace */
+/**
+ * Plans an undo.
+ * @throws UsageError if the objects would have no namespace
+ */
 export function planUndo(parts: PlanParts): UndoPlan {
   const { target, past } = parts;
   const judge = new Judge(parts);

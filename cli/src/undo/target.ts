@@ -19,7 +19,10 @@ export interface TargetWords {
   readonly namespace: string | undefined;
 }
 
-/** Parses `KIND`, `KIND/NAME` or `KIND NAME`. @throws UsageError */
+/**
+ * Parses `KIND`, `KIND/NAME` or `KIND NAME`.
+ * @throws UsageError
+ */
 export function parseWords(words: readonly string[], namespace: string | undefined): TargetWords {
   const parts = words.join("/").split("/");
   const [resource = "", name = null] = parts;
@@ -48,7 +51,10 @@ function resourceOf({ spec }: StoredItem): Resource {
   };
 }
 
-/** Finds the kind among Kubernetes' own, and then among the custom ones. @throws UsageError */
+/**
+ * Finds the kind among Kubernetes' own, and then among the custom ones.
+ * @throws UsageError
+ */
 export async function resolveTarget(
   { resource: text, name, namespace = "default" }: TargetWords,
   readDefinitions: () => Promise<readonly StoredItem[]>,

@@ -19,7 +19,10 @@ export interface BarrierOptions extends LeaseOptions {
 
 const barrierChecks: Checks<BarrierOptions> = { ...leaseChecks, count: countRule };
 
-/** Waits until the barrier opens. @throws KVClientError, or the signal's reason if it fires */
+/**
+ * Waits until the barrier opens.
+ * @throws KVClientError, or the signal's reason if it fires
+ */
 export async function waitAtBarrier(
   client: Store,
   name: string,

@@ -17,14 +17,20 @@ export const incrementChecks: Checks<IncrementOptions> = { by: wholeRule };
 /** Upper limit of the random pause after a conflict. */
 const PAUSE_MS_MAX = 50;
 
-/** Adds to a counter's decimal text. @throws INVALID_ARGUMENT unless the sum is a safe integer */
+/**
+ * Adds to a counter's decimal text.
+ * @throws INVALID_ARGUMENT unless the sum is a safe integer
+ */
 function add(text: string, by: number): number {
   const sum = /^-?\d+$/.test(text) ? Number(text) + by : Number.NaN;
   if (Number.isSafeInteger(sum)) return sum;
   throw invalidArgument(`can't add ${by}: the key must have a whole number below 2^53`);
 }
 
-/** Increments a key. @throws UnknownOutcomeError if the increment may have taken effect */
+/**
+ * Increments a key.
+ * @throws UnknownOutcomeError if the increment may have taken effect
+ */
 export async function incrementKey(
   client: Store,
   key: Bytes,

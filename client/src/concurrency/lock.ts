@@ -42,7 +42,10 @@ export interface Lock extends AsyncDisposable {
 export const lockChecks: Checks<LockOptions> = leaseChecks;
 export const electionChecks: Checks<ElectionOptions> = { ...leaseChecks, value: bytesRule };
 
-/** Waits for a lock and takes it. @throws KVClientError, or the signal's reason if it fires */
+/**
+ * Waits for a lock and takes it.
+ * @throws KVClientError, or the signal's reason if it fires
+ */
 export async function takeLock(
   client: Store,
   name: string,

@@ -85,7 +85,10 @@ export async function queue(
   }
 }
 
-/** Resolves when the waiter's key is gone. @throws The reason of the waiter's signal. */
+/**
+ * Resolves when the waiter's key is gone.
+ * @throws The reason of the waiter's signal.
+ */
 async function awaitDeletion(client: Store, { key, token, signal }: Waiter): Promise<void> {
   let from: Pick<EntryPage, "revision" | "clusterId"> | null = { revision: token, clusterId: null };
   await pause(WATCH_DELAY_MS, signal);

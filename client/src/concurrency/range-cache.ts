@@ -122,7 +122,10 @@ export class RangeCache implements AsyncDisposable {
   }
 }
 
-/** Lists a range and starts to cache it. @throws KVClientError if the list fails */
+/**
+ * Lists a range and starts to cache it.
+ * @throws KVClientError if the list fails
+ */
 export async function openCache(client: Store, options: CacheOptions): Promise<RangeCache> {
   callOptionsOf(options, cacheChecks);
   const { onChange = () => undefined, signal: callerSignal, timeoutMs, ...range } = options;

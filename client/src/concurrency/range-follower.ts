@@ -100,7 +100,10 @@ async function listAgain(client: Store, range: KeyRange, signal: AbortSignal): P
   }
 }
 
-/** Applies a change to the entries. @returns the change, with the key's previous entry */
+/**
+ * Applies a change to the entries.
+ * @returns the change, with the key's previous entry
+ */
 function apply(entries: Map<string, Entry>, change: KeyChange): KeyChange {
   const id = idOf(change.key);
   const previous = entries.get(id) ?? null;

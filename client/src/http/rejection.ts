@@ -5,7 +5,10 @@ import { decodeProblem } from "./decode-response.ts";
 
 const PROBLEM_BYTES_MAX = 65_536;
 
-/** Converts a failed streaming request's response to an error. @param what names the request */
+/**
+ * Converts a failed streaming request's response to an error.
+ * @param what names the request
+ */
 export async function rejectionOf(
   endpoint: string,
   what: string,

@@ -16,7 +16,10 @@ export interface TlsSettings {
 /** Time limit for a TLS handshake, long enough for a tunnel to another continent. */
 const HANDSHAKE_MS_MAX = 10_000;
 
-/** Starts TLS on a socket. @param host The name that the certificate must have. */
+/**
+ * Starts TLS on a socket.
+ * @param host The name that the certificate must have.
+ */
 export async function secure(socket: Socket, host: string, tls: TlsSettings): Promise<Socket> {
   const secured = connect({ ...tls, socket, host, servername: host, rejectUnauthorized: true });
   try {

@@ -69,7 +69,10 @@ export class Picker {
   readonly #clock: PickerClock;
   #leaders: readonly string[] = [];
 
-  /** Creates a picker. @throws RangeError for no endpoints, duplicates, or too many */
+  /**
+   * Creates a picker.
+   * @throws RangeError for no endpoints, duplicates, or too many
+   */
   constructor(urls: readonly string[], settings: PickerSettings, clock: PickerClock) {
     if (urls.length === 0) throw new RangeError("at least one endpoint is needed");
     if (urls.length > settings.endpointsMax) {

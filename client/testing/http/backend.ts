@@ -130,7 +130,10 @@ export async function startBackend(name: string, port = 0): Promise<Backend> {
   return backend;
 }
 
-/** Polls until a condition holds. @throws after 30 seconds */
+/**
+ * Polls until a condition holds.
+ * @throws after 30 seconds
+ */
 export async function until(
   what: string,
   condition: () => boolean | Promise<boolean>,

@@ -5,7 +5,10 @@
 import type { Problem } from "@kvcluster/protocol";
 import { PROBLEM_MEDIA_TYPE } from "@kvcluster/protocol";
 
-/** Parses a response without validating its schema. @throws SyntaxError if it isn't JSON */
+/**
+ * Parses a response without validating its schema.
+ * @throws SyntaxError if it isn't JSON
+ */
 export function decodeJson<T>(text: string): T {
   return JSON.parse(text) as T;
 }

@@ -57,7 +57,10 @@ function explain(error: unknown, { name }: SignInIssuer): Error {
   return new Error(`Signing in with ${name} failed: ${why}${advice}`, { cause: error });
 }
 
-/** Starts a sign-in. @returns the provider's URL, and the state to keep until the redirect */
+/**
+ * Starts a sign-in.
+ * @returns the provider's URL, and the state to keep until the redirect
+ */
 export async function beginSignIn(
   about: SignInIssuer,
   wanted: string,
@@ -89,7 +92,10 @@ export async function beginSignIn(
   }
 }
 
-/** Completes a sign-in. @param reply the query with which the provider redirected back */
+/**
+ * Completes a sign-in.
+ * @param reply the query with which the provider redirected back
+ */
 export async function endSignIn(kept: string, reply: URLSearchParams): Promise<SignedIn> {
   const attempt = decodeJson<Attempt>(kept);
   try {

@@ -109,7 +109,10 @@ export async function send(path: string, options: RequestOptions = {}): Promise<
   }
 }
 
-/** Sends a request and returns the response's JSON document. @throws KVClientError */
+/**
+ * Sends a request and returns the response's JSON document.
+ * @throws KVClientError
+ */
 export async function fetchJson<T>(path: string, options: RequestOptions = {}): Promise<T> {
   const response = await send(path, options);
   try {

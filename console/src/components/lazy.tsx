@@ -18,7 +18,10 @@ export function Skeleton(): JSX.Element {
   );
 }
 
-/** Loads a component on demand. @param load `() => import("./a.tsx").then(({ A }) => A)` */
+/**
+ * Loads a component on demand.
+ * @param load `() => import("./a.tsx").then(({ A }) => A)`
+ */
 export function lazy<Props extends object>(
   load: () => Promise<ComponentType<Props>>,
 ): (props: Props) => JSX.Element {

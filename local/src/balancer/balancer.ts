@@ -92,7 +92,10 @@ export class Balancer {
   #arrivalBeat: NodeJS.Timeout | null = null;
   #requests = 0;
 
-  /** Creates a load balancer for the nodes. @throws RangeError if a node's URL is invalid */
+  /**
+   * Creates a load balancer for the nodes.
+   * @throws RangeError if a node's URL is invalid
+   */
   constructor(options: BalancerOptions) {
     this.#options = options;
     this.#limits = { ...defaultBalancerLimits, ...options.limits };
@@ -109,7 +112,10 @@ export class Balancer {
     this.#server = this.#createServer();
   }
 
-  /** Checks every node once, then listens. @throws the listener's error, for example EADDRINUSE */
+  /**
+   * Checks every node once, then listens.
+   * @throws the listener's error, for example EADDRINUSE
+   */
   async start(): Promise<void> {
     await once(this.#server.listen(this.#options.port, this.#options.host), "listening");
     const beat = (): void => this.#arrivals.beat(performance.now(), setImmediate);

@@ -26,7 +26,10 @@ export class EtcdRelay {
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
-  /** Starts listening. @throws the listener's error, for example EADDRINUSE */
+  /**
+   * Starts listening.
+   * @throws the listener's error, for example EADDRINUSE
+   */
   async start(): Promise<void> {
     const { host, port } = this.#options;
     await new Promise<void>((resolve, reject) => {

@@ -130,7 +130,10 @@ const leaseMessages = messages(...LEASES.map((ID) => ({ ID, keys: true })));
 const leasePaths = (end = "") => paths(...LEASES.map((id) => `/v1/leases/${id}${end}`));
 const put = { type: "put", key: "b/1", value: base64("x"), lease: "9" };
 
-/** The requests for each method. The first must succeed. @param at the revision of the seed */
+/**
+ * The requests for each method. The first must succeed.
+ * @param at the revision of the seed
+ */
 function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
   const leader = { name: bytes("e"), key: bytes("e/7"), rev: BigInt(at), lease: 7n };
   return {

@@ -349,7 +349,8 @@ function decideRestore(history: History, position: RestorePosition): RestoreDeci
 
 /**
  * Keeps a former primary from automatically restoring the backups of the promoted standby that
- * replaced it, if both share an archive. @throws ArchiveError
+ * replaced it, if both share an archive.
+ * @throws ArchiveError
  */
 function checkSite(
   history: History,

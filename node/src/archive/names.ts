@@ -123,7 +123,10 @@ export function createTimelineId(random: () => number): string {
   return Array.from({ length: 32 }, () => Math.floor(random() * 16).toString(16)).join("");
 }
 
-/** Creates a random ID with a numeric prefix. @param timeMs the time or, for a writer, its term */
+/**
+ * Creates a random ID with a numeric prefix.
+ * @param timeMs the time or, for a writer, its term
+ */
 export function createId(timeMs: number, random: () => number): string {
   return `${Math.floor(timeMs)}.${Math.floor(random() * 2 ** 48).toString(36)}`;
 }

@@ -65,7 +65,10 @@ export class DamageError extends ArchiveError {
   }
 }
 
-/** Reads and decrypts an object, retrying once before it reports damage. @throws ArchiveError */
+/**
+ * Reads and decrypts an object, retrying once before it reports damage.
+ * @throws ArchiveError
+ */
 export async function readObject(
   { store, cipher }: Archive,
   path: string,

@@ -13,7 +13,10 @@ function fourBackups(): SampleArchive {
   return archive;
 }
 
-/** Runs a retention pass. @returns the remaining periods, and the number of deleted objects */
+/**
+ * Runs a retention pass.
+ * @returns the remaining periods, and the number of deleted objects
+ */
 async function pass(archive: SampleArchive, timeMs: number, fullBackupsMin = 1) {
   const { store } = archive;
   const { directories: partIds } = await store.list("a/parts");

@@ -76,7 +76,10 @@ function settledMarkers(markers: readonly Marker[]): readonly Marker[] {
   );
 }
 
-/** Plans a retention pass. Pure. @returns null (delete nothing) without a usable full backup */
+/**
+ * Plans a retention pass. Pure.
+ * @returns null (delete nothing) without a usable full backup
+ */
 export function planRetention(
   facts: RetentionFacts,
   policy: RetentionPolicy,

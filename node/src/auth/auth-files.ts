@@ -100,7 +100,10 @@ export async function readSecretFile(path: string): Promise<Buffer> {
   return bytes.subarray(0, bytes.at(-2) === 0x0d ? -2 : -1);
 }
 
-/** A public key or policies file as UTF-8 text. @throws AuthConfigurationError naming the file */
+/**
+ * A public key or policies file as UTF-8 text.
+ * @throws AuthConfigurationError naming the file
+ */
 export async function readTextFile(path: string): Promise<string> {
   const bytes = await openAndRead(path, false);
   try {

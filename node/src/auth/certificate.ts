@@ -69,7 +69,10 @@ function assertCaCerts(text: string): void {
   for (const one of certificates) new X509Certificate(one);
 }
 
-/** Parses and checks a certificate's files. @throws AuthConfigurationError naming the files */
+/**
+ * Parses and checks a certificate's files.
+ * @throws AuthConfigurationError naming the files
+ */
 function parseFiles<T extends ServerCertificate>(
   config: CertificatePaths,
   files: CertificateFiles,
@@ -101,7 +104,10 @@ interface SourceOptions<T> {
   readonly name: string;
   readonly log: AuthLog;
   readonly nowMs: () => number;
-  /** Validates a parsed certificate for its use, and builds its TLS settings. @throws Error */
+  /**
+   * Validates a parsed certificate for its use, and builds its TLS settings.
+   * @throws Error
+   */
   readonly complete: (certificate: ServerCertificate) => T;
 }
 
@@ -148,7 +154,10 @@ export function certificateSource(
   });
 }
 
-/** Loads the peer certificate. @param ownName this node's name, which the certificate must have */
+/**
+ * Loads the peer certificate.
+ * @param ownName this node's name, which the certificate must have
+ */
 export function peerCertificateSource(
   { certificateFile, keyFile, caFile }: PeerTlsConfig,
   ownName: string,

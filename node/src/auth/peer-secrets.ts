@@ -26,7 +26,10 @@ function linesOf(bytes: Buffer): readonly Buffer[] {
     .map((line) => Buffer.from(line, "latin1"));
 }
 
-/** Parses peer secrets. @throws AuthConfigurationError naming the file, but not its contents */
+/**
+ * Parses peer secrets.
+ * @throws AuthConfigurationError naming the file, but not its contents
+ */
 export function parsePeerSecrets(bytes: Buffer, path: string): readonly Uint8Array[] {
   const secrets = isText(bytes) ? linesOf(bytes) : [bytes];
   if (secrets.length === 0 || secrets.length > PEER_SECRETS_MAX) {
@@ -42,7 +45,10 @@ export function parsePeerSecrets(bytes: Buffer, path: string): readonly Uint8Arr
   );
 }
 
-/** Returns the reloadable source of peer secrets. @param path undefined without peers */
+/**
+ * Returns the reloadable source of peer secrets.
+ * @param path undefined without peers
+ */
 export function peerSecretsSource(path: string | undefined): WatchedSource<readonly Uint8Array[]> {
   return {
     name: "peerSecrets",

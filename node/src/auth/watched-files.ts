@@ -9,14 +9,20 @@ import type { AuthLog } from "./failures.ts";
 /** A source's current content: a digest of it, and a function that builds the value. */
 export interface SourceReading<T> {
   readonly digest: string;
-  /** Builds the value. Called only when the digest has changed. @throws on invalid content */
+  /**
+   * Builds the value. Called only when the digest has changed.
+   * @throws on invalid content
+   */
   readonly make: () => T;
 }
 
 export interface WatchedSource<T> {
   /** The source's name in logs and metrics, such as "keys" or "policies". */
   readonly name: string;
-  /** Reads the files. @throws if they can't be read, or other users could change them */
+  /**
+   * Reads the files.
+   * @throws if they can't be read, or other users could change them
+   */
   readonly read: () => Promise<SourceReading<T>>;
   /** The value to use until the content is valid. Without it, an invalid first load throws. */
   readonly absent?: T;

@@ -25,7 +25,10 @@ export function isWebAddress(source: string): boolean {
   return /^https?:\/\//.test(source);
 }
 
-/** Yields the bytes at a URL, and resumes after interruptions. @throws DownloadError */
+/**
+ * Yields the bytes at a URL, and resumes after interruptions.
+ * @throws DownloadError
+ */
 export async function* download(
   address: string,
   options: DownloadOptions,

@@ -18,7 +18,10 @@ interface KeyAccess {
   readonly unwrapRing: ((ring: string, path: string) => Promise<KeyRing>) | null;
 }
 
-/** Returns functions that open key rings. @param socket the key service's, or "" if there's none */
+/**
+ * Returns functions that open key rings.
+ * @param socket the key service's, or "" if there's none
+ */
 export function keyAccess(
   flags: { readonly "wait-for-key-service"?: boolean },
   socket: string,

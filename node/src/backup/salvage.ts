@@ -43,7 +43,10 @@ interface Salvage {
       };
 }
 
-/** Encodes recovered shards as a backup. @throws Error unless they're all shards of one store */
+/**
+ * Encodes recovered shards as a backup.
+ * @throws Error unless they're all shards of one store
+ */
 function encode(survivors: readonly Survivor[]): Salvage {
   const [only, ...others] = survivors;
   const salvage = {

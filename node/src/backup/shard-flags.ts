@@ -5,7 +5,10 @@ import type { ShardChoice } from "./restore/restore-shard.ts";
 /** Allowed age of `--restore-time`. New cluster IDs derive from it, so an old one risks reuse. */
 const AGE_MS = { min: -300_000, max: 86_400_000 };
 
-/** Parses the shard flags. @returns null if unsharded, or an error message if they're wrong */
+/**
+ * Parses the shard flags.
+ * @returns null if unsharded, or an error message if they're wrong
+ */
 export function readShardChoice(
   { shards, "restore-time": time }: { readonly shards?: string; readonly "restore-time"?: string },
   config: Config,
@@ -22,7 +25,10 @@ export function readShardChoice(
   return typeof firstMembers === "string" ? firstMembers : { shard, firstMembers, timeMs };
 }
 
-/** Parses `--shards`. @returns an error message if the value is invalid */
+/**
+ * Parses `--shards`.
+ * @returns an error message if the value is invalid
+ */
 export function readFirstMembers(
   shards: string,
   { name, advertise, sharding: { shard } }: Config,

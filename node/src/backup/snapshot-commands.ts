@@ -112,7 +112,10 @@ interface CheckedBackup extends BackupSummary {
 
 const STANDARD_INPUT = "-";
 
-/** Verifies a whole backup file. @param cipher if given, it must decrypt every value */
+/**
+ * Verifies a whole backup file.
+ * @param cipher if given, it must decrypt every value
+ */
 async function check(file: string, cipher: ValueCipher | null): Promise<CheckedBackup> {
   let bytes = 0;
   async function* counted(): AsyncGenerator<Uint8Array, void> {
@@ -151,7 +154,10 @@ function readText(path: string): string {
   return readFileSync(path, "utf8");
 }
 
-/** Opens a backup. @throws Error if it won't fit on the data directory's file system */
+/**
+ * Opens a backup.
+ * @throws Error if it won't fit on the data directory's file system
+ */
 async function openBackup(
   source: string,
   { dataDir, storage }: Config,
@@ -170,7 +176,10 @@ async function openBackup(
   throw new Error(`the backup has ${size} bytes, but only ${bytesMax} are available in ${dataDir}`);
 }
 
-/** Opens a stopped member. @throws StorageError NO_DATA if blank, and as `StoppedMember.open` */
+/**
+ * Opens a stopped member.
+ * @throws StorageError NO_DATA if blank, and as `StoppedMember.open`
+ */
 async function withMember<T>(
   directory: string,
   use: (member: StoppedMember) => Promise<T>,
@@ -192,7 +201,10 @@ function realPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
 }
 
-/** Checks that no output path is inside `directory`. @throws UsageError */
+/**
+ * Checks that no output path is inside `directory`.
+ * @throws UsageError
+ */
 function assertOutside(directory: string, paths: readonly (string | undefined)[]): void {
   const prefixOf = (path: string): string => join(realPath(resolve(path)), sep);
   for (const path of paths) {
@@ -201,7 +213,10 @@ function assertOutside(directory: string, paths: readonly (string | undefined)[]
   }
 }
 
-/** Opens the archive. @param node the node's settings and key ring, during a restore */
+/**
+ * Opens the archive.
+ * @param node the node's settings and key ring, during a restore
+ */
 async function openArchive(
   { flags, signal }: Call,
   node?: { readonly config: Config; readonly ring: KeyRing },
@@ -240,7 +255,10 @@ async function salvage(call: Call): Promise<object> {
 
 const ARCHIVE_FLAGS = ["archive", "skip-archive", "key-ring", "recovery-key", "key-service"];
 
-/** Checks that the flags name one source of data. @param backup empty if none is named */
+/**
+ * Checks that the flags name one source of data.
+ * @param backup empty if none is named
+ */
 function checkSource(flags: Call["flags"], backup: string): void {
   const [mode, other] = ["salvage", "replace", "abandon"].filter((name) => name in flags);
   if (other) throw new UsageError(`use only one of --${mode} and --${other}`);
@@ -276,7 +294,10 @@ function readRestore({ flags, rest }: Call) {
   return { backup, bump, config, choice };
 }
 
-/** Opens the data for a shard without a survivor. @param backup empty to use the archive */
+/**
+ * Opens the data for a shard without a survivor.
+ * @param backup empty to use the archive
+ */
 async function openLostShard(
   call: Call,
   backup: string,
@@ -356,7 +377,10 @@ export function isSnapshotCommand(name: string): boolean {
   return commandFlags.has(name);
 }
 
-/** Runs a command. @returns its result, and the file that `--result-file` names */
+/**
+ * Runs a command.
+ * @returns its result, and the file that `--result-file` names
+ */
 export async function runSnapshotCommand(
   name: string,
   words: readonly string[],

@@ -17,7 +17,10 @@ export class DecodeError extends Error {
 export class NewerVersionError extends DecodeError {
   override readonly name = "NewerVersionError";
 
-  /** Builds the error for too new data. @param what the kind of version, like "feature version" */
+  /**
+   * Builds the error for too new data.
+   * @param what the kind of version, like "feature version"
+   */
   constructor(what: string, needed: number, supported: number) {
     super(`needs ${what} ${needed}, this version supports ${supported}: upgrade this node`);
   }
@@ -53,7 +56,10 @@ export class ByteReader {
     return this.#integer(4);
   }
 
-  /** Reads an unsigned 64-bit integer. @throws DecodeError if it's above 2^53 - 1 */
+  /**
+   * Reads an unsigned 64-bit integer.
+   * @throws DecodeError if it's above 2^53 - 1
+   */
   u64(): number {
     const at = this.#at;
     const value = this.#integer(8);
@@ -86,7 +92,10 @@ export class ByteReader {
     return this.raw(this.u32());
   }
 
-  /** Reads a u32 length and that much UTF-8. @throws DecodeError if it isn't valid UTF-8 */
+  /**
+   * Reads a u32 length and that much UTF-8.
+   * @throws DecodeError if it isn't valid UTF-8
+   */
   text(): string {
     const bytes = this.bytes();
     try {
@@ -96,7 +105,10 @@ export class ByteReader {
     }
   }
 
-  /** Checks that the whole input was read. @throws DecodeError if bytes are left */
+  /**
+   * Checks that the whole input was read.
+   * @throws DecodeError if bytes are left
+   */
   end(): void {
     if (this.remaining > 0) {
       throw new DecodeError(`${this.remaining} bytes left after the end at byte ${this.#at}`);

@@ -64,7 +64,10 @@ export class ByteWriter {
     return this.#at - this.#start;
   }
 
-  /** Writes one byte. @throws RangeError if the number doesn't fit, as for all integer sizes */
+  /**
+   * Writes one byte.
+   * @throws RangeError if the number doesn't fit, as for all integer sizes
+   */
   u8(value: number): this {
     if ((value & 0xff) !== value) throw outOfRange(value, 8);
     const at = this.#reserve(1);

@@ -7,7 +7,10 @@ import { ByteWriter } from "./byte-writer.ts";
 
 export interface Format<T> {
   readonly write: (writer: ByteWriter, value: T) => unknown;
-  /** Decodes one value. @throws DecodeError */
+  /**
+   * Decodes one value.
+   * @throws DecodeError
+   */
   readonly read: (reader: ByteReader) => T;
 }
 
@@ -21,7 +24,10 @@ export function encode<T>(
   return writer.finish();
 }
 
-/** Decodes one value that fills the whole input. @throws DecodeError */
+/**
+ * Decodes one value that fills the whole input.
+ * @throws DecodeError
+ */
 export function decode<T>(format: Format<T>, input: Uint8Array): T {
   const reader = new ByteReader(input);
   const value = format.read(reader);

@@ -26,7 +26,10 @@ export interface ConfigInput {
   /** The command-line arguments after the script's name. */
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Reads a configuration file. @throws any Error if the file can't be read */
+  /**
+   * Reads a configuration file.
+   * @throws any Error if the file can't be read
+   */
   readonly readFile: (path: string) => string;
   /** The process's memory limit. If it's omitted, the defaults assume plenty of memory. */
   readonly memoryBytes?: number;

@@ -38,7 +38,10 @@ function makeFixture(t: TestContext): Fixture {
   };
 }
 
-/** Writes a key ring file. @param active the active key; `ring-2/k1` also sets the ring's ID */
+/**
+ * Writes a key ring file.
+ * @param active the active key; `ring-2/k1` also sets the ring's ID
+ */
 function write(path: string, active: string, keys: Record<string, number>): void {
   const encoded = Object.entries(keys).map(([name, seed]) => [name, key(seed)]);
   const [id = "", keyId = ""] = active.includes("/") ? active.split("/") : ["ring-1", active];

@@ -101,9 +101,10 @@ export class Encryption implements SealingKeys {
   #stuck = "";
 
   /**
-   * Loads the key ring. @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS,
-   * KEY_RING_INVALID, KEY_RING_CHANGED, KEY_MISSING, KEY_USE_DAMAGED: the node must not start.
-   * KEY_WRAPPED, KEY_SERVICE_UNAVAILABLE: it can't start yet.
+   * Loads the key ring.
+   * @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS, KEY_RING_INVALID,
+   * KEY_RING_CHANGED, KEY_MISSING, KEY_USE_DAMAGED: the node must not start. KEY_WRAPPED,
+   * KEY_SERVICE_UNAVAILABLE: it can't start yet.
    */
   constructor(options: EncryptionOptions) {
     this.#options = options;
@@ -135,7 +136,10 @@ export class Encryption implements SealingKeys {
     return this.#problem;
   }
 
-  /** Encrypts the value of the data key `keyName`. @throws CryptoError SEALING_KEY_MISSING */
+  /**
+   * Encrypts the value of the data key `keyName`.
+   * @throws CryptoError SEALING_KEY_MISSING
+   */
   seal(keyName: Uint8Array, value: Uint8Array): Uint8Array {
     if (this.#problem !== "") throw new CryptoError("SEALING_KEY_MISSING", this.#problem);
     return this.#cipher.seal(keyName, value);
@@ -146,7 +150,10 @@ export class Encryption implements SealingKeys {
     return this.#cipher.open(keyName, sealed, allocate);
   }
 
-  /** Returns a keyed hash of a request. @throws CryptoError SEALING_KEY_MISSING */
+  /**
+   * Returns a keyed hash of a request.
+   * @throws CryptoError SEALING_KEY_MISSING
+   */
   fingerprint(parameters: string, body: Uint8Array): Uint8Array {
     if (this.#problem !== "") throw new CryptoError("SEALING_KEY_MISSING", this.#problem);
     const keyId = this.#sealingKey?.id ?? this.#active.id;
@@ -187,7 +194,10 @@ export class Encryption implements SealingKeys {
     return this.#olderKeys;
   }
 
-  /** Re-encrypts a value with the current key. @throws CryptoError as `open` and `seal` */
+  /**
+   * Re-encrypts a value with the current key.
+   * @throws CryptoError as `open` and `seal`
+   */
   reseal(keyName: Uint8Array, sealed: Uint8Array): Uint8Array | null {
     try {
       if (keyIdOf(sealed) === this.#sealingKey?.id) return null;

@@ -18,7 +18,10 @@ export interface Gcm {
   open(header: Uint8Array, plain: Uint8Array, record: Uint8Array): boolean;
 }
 
-/** Creates a cipher. @param native null uses node:crypto, which expands the key for each value */
+/**
+ * Creates a cipher.
+ * @param native null uses node:crypto, which expands the key for each value
+ */
 export function createGcm(key: Uint8Array, native: CipherAddon | null): Gcm {
   if (native === null) return createPortableGcm(key);
   const cipher = native.createCipher(key);

@@ -54,7 +54,8 @@ export function loadKeyRing(path: string, wrapped: WrappedKeys = noService): Loa
 }
 
 /**
- * Parses a key ring. @param path names the file in errors
+ * Parses a key ring.
+ * @param path names the file in errors
  * @throws CryptoError KEY_RING_INVALID, and as WrappedKeys.open
  */
 export function parseKeyRing(

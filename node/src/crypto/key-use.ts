@@ -38,7 +38,10 @@ export class KeyUse {
   readonly #noted = new Map<string, string>();
   readonly #retired = new Set<string>();
 
-  /** Reads the key-use file, if it exists. @throws CryptoError KEY_USE_DAMAGED */
+  /**
+   * Reads the key-use file, if it exists.
+   * @throws CryptoError KEY_USE_DAMAGED
+   */
   constructor(path: string) {
     this.#path = path;
     if (existsSync(path)) this.#read();

@@ -18,9 +18,15 @@ import { CryptoError } from "./crypto-error.ts";
 
 /** An external key management service (KMS) that encrypts and decrypts the ring's keys. */
 export interface KeyService {
-  /** Encrypts a key for a later `unwrap`. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
+  /**
+   * Encrypts a key for a later `unwrap`.
+   * @throws CryptoError KEY_SERVICE_UNAVAILABLE
+   */
   wrap(plain: Uint8Array): Promise<Uint8Array>;
-  /** Decrypts a key. @throws CryptoError KEY_SERVICE_UNAVAILABLE, also for a rejected request */
+  /**
+   * Decrypts a key.
+   * @throws CryptoError KEY_SERVICE_UNAVAILABLE, also for a rejected request
+   */
   unwrap(wrapped: Uint8Array): Promise<Uint8Array>;
 }
 
@@ -91,7 +97,10 @@ function withUid(message: BinaryWriter): Uint8Array {
   return message.tag(UID, BYTES).string(randomUUID()).finish();
 }
 
-/** Builds a DecryptRequest. @throws Error if `wrapped` isn't a protobuf message */
+/**
+ * Builds a DecryptRequest.
+ * @throws Error if `wrapped` isn't a protobuf message
+ */
 function decryptRequest(wrapped: Uint8Array): Uint8Array {
   const [reader, request] = [new BinaryReader(wrapped), new BinaryWriter()];
   while (reader.pos < reader.len) {
@@ -119,7 +128,10 @@ function prefixOf({ length }: Uint8Array): Buffer {
   return prefix;
 }
 
-/** Reads a gRPC response. @throws Error with the service's message if the call failed */
+/**
+ * Reads a gRPC response.
+ * @throws Error with the service's message if the call failed
+ */
 async function readResponse(stream: ClientHttp2Stream): Promise<Uint8Array> {
   let status: IncomingHttpHeaders = {};
   // The gRPC status is in the headers for a rejected call, and otherwise in the trailers.

@@ -25,7 +25,10 @@ const ROOT_FILE_FORBIDDEN = 0o037;
 /** A token that stays equal exactly as long as a path names the same, unchanged file. */
 export type FileVersion = string;
 
-/** Reads a secret file. @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS */
+/**
+ * Reads a secret file.
+ * @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS
+ */
 export function readPrivateFile(path: string): { text: string; version: FileVersion } {
   return attempt(path, "read", () => {
     // Without O_NONBLOCK a named pipe at this path would block the node, even a running one.
@@ -44,12 +47,18 @@ export function readPrivateFile(path: string): { text: string; version: FileVers
   });
 }
 
-/** Returns a file's version without reading it. @throws CryptoError KEY_RING_UNREADABLE */
+/**
+ * Returns a file's version without reading it.
+ * @throws CryptoError KEY_RING_UNREADABLE
+ */
 export function privateFileVersion(path: string): FileVersion {
   return attempt(path, "stat", () => versionOf(statSync(path)));
 }
 
-/** Durably creates a private file. @throws Error with the system's code if the file exists */
+/**
+ * Durably creates a private file.
+ * @throws Error with the system's code if the file exists
+ */
 export function createPrivateFile(path: string, text: string): void {
   const file = openSync(path, "wx", 0o600);
   try {

@@ -41,7 +41,10 @@ interface Opened {
   readonly errors: string[];
 }
 
-/** Starts to open a key ring. @param onWaiting called after each failed attempt */
+/**
+ * Starts to open a key ring.
+ * @param onWaiting called after each failed attempt
+ */
 function open({ kms, directory }: Fixture, path: string, onWaiting = async () => {}): Opened {
   const [reasons, errors]: [string[], string[]] = [[], []];
   const encryption = openEncryption({

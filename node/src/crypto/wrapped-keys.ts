@@ -25,7 +25,10 @@ export class WrappedKeys {
   /** Why the last request to the service failed, and for which key. */
   #failure: { readonly text: string; readonly error: CryptoError } | null = null;
 
-  /** Decrypts keys with a key management service. @param service null if none is configured */
+  /**
+   * Decrypts keys with a key management service.
+   * @param service null if none is configured
+   */
   constructor(service: KeyService | null) {
     this.#service = service;
   }
@@ -89,7 +92,10 @@ export class WrappedKeys {
   }
 }
 
-/** Encrypts a key into its text for the key ring. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
+/**
+ * Encrypts a key into its text for the key ring.
+ * @throws CryptoError KEY_SERVICE_UNAVAILABLE
+ */
 export async function wrapKey(service: KeyService, ref: KeyRef, key: Uint8Array): Promise<string> {
   const wrapped = await service.wrap(Buffer.concat([nameOf(ref), key]));
   return WRAPPED + Buffer.from(wrapped).toString("base64");

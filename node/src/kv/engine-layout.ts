@@ -191,7 +191,8 @@ export function historyKeyBytes(key: Uint8Array): number {
 /**
  * Encodes a history key at `at`. A zero byte becomes 00 FF and the key ends with 00 01, which keeps
  * the order and keeps the versions of `a` and `a\0` from interleaving. History segments and
- * revisions are inverted, so that the newest comes first. @returns the offset after it
+ * revisions are inverted, so that the newest comes first.
+ * @returns the offset after it
  */
 export function writeHistoryKey(scratch: Scratch, at: number, position: HistoryPosition): number {
   const { bytes, view } = scratch;
@@ -209,7 +210,10 @@ function writeInverted(view: DataView, at: number, revision: Revision): void {
   view.setUint32(at + 4, ~(revision % 2 ** 32) >>> 0);
 }
 
-/** Reads a revision that is stored inverted. @throws DecodeError above 2^53 - 1 */
+/**
+ * Reads a revision that is stored inverted.
+ * @throws DecodeError above 2^53 - 1
+ */
 function readInverted(view: DataView, at: number): Revision {
   const high = ~view.getUint32(at) >>> 0;
   const revision = high * 2 ** 32 + (~view.getUint32(at + 4) >>> 0);
@@ -260,7 +264,10 @@ function historyPrefix(
   return bytes;
 }
 
-/** Decodes a history key. @throws DecodeError if the bytes aren't one */
+/**
+ * Decodes a history key.
+ * @throws DecodeError if the bytes aren't one
+ */
 export function decodeHistoryKey(stored: Uint8Array): HistoryPosition {
   const keyEnd = stored.length - REVISION_BYTES - 2;
   if (keyEnd < HISTORY_SEGMENT_END || stored[0] !== TAG_HISTORY || stored[keyEnd] !== ESCAPE) {
@@ -387,7 +394,10 @@ export function decodePackedHistoryKey(stored: Uint8Array): EventPosition {
   return decodePosition(stored, TAG_PACKED_HISTORY);
 }
 
-/** Encodes an event's key at `at`. @returns the offset after it */
+/**
+ * Encodes an event's key at `at`.
+ * @returns the offset after it
+ */
 export function writeEventKey(scratch: Scratch, at: number, position: EventPosition): number {
   scratch.bytes[at] = TAG_EVENT;
   writeU64(scratch.view, at + 1, position.revision);
@@ -395,7 +405,10 @@ export function writeEventKey(scratch: Scratch, at: number, position: EventPosit
   return at + EVENT_KEY_BYTES;
 }
 
-/** Decodes an event's storage key. @throws DecodeError if the bytes aren't one */
+/**
+ * Decodes an event's storage key.
+ * @throws DecodeError if the bytes aren't one
+ */
 export function decodeEventKey(stored: Uint8Array): EventPosition {
   return decodePosition(stored, TAG_EVENT);
 }

@@ -8,7 +8,10 @@ import type { CopyCursor, Interval, Move, ShardMap, ShardState, Size } from "./s
 /** The store's revision: 1 in a new cluster, plus one for each command that changes keys. */
 export type Revision = number & { readonly __brand: "Revision" };
 
-/** Brands a revision. @throws RangeError unless it is a safe integer of at least 0. */
+/**
+ * Brands a revision.
+ * @throws RangeError unless it is a safe integer of at least 0.
+ */
 export function toRevision(value: number): Revision {
   if (!Number.isSafeInteger(value) || value < 0) {
     throw new RangeError(`revision must be a safe integer of at least 0, got ${value}`);

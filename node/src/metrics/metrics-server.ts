@@ -130,7 +130,10 @@ function portOf(address: AddressInfo | string | null): number {
   return typeof address === "object" && address !== null ? address.port : 0;
 }
 
-/** Starts the metrics server. @throws the system's error if the address is in use or denied */
+/**
+ * Starts the metrics server.
+ * @throws the system's error if the address is in use or denied
+ */
 export async function startMetricsServer(options: MetricsServerOptions): Promise<MetricsServer> {
   const connections = new Connections();
   const shared = { ...options, page: shareRendering(options.page) };

@@ -61,7 +61,10 @@ export interface Metrics extends MetricsPage, RequestMetrics {
   observeLogSync(seconds: number): void;
   /** Records how long it took to apply a batch of entries to the state. */
   observeApply(seconds: number): void;
-  /** Updates the metric history. Call it every second. @param nowMs the time since 1970 */
+  /**
+   * Updates the metric history. Call it every second.
+   * @param nowMs the time since 1970
+   */
   keepHistory(nowMs: number): void;
   /** Returns this node's metric history: the intervals that ended after `sinceMs`. */
   history(everyMs: number, sinceMs: number): MemberHistory;

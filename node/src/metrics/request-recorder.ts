@@ -96,7 +96,10 @@ function makeCounts(method: string, route: string, labels: Sample["labels"]): Co
   return { method, route, duration, codes: new Map() };
 }
 
-/** Creates a recorder. @param labels added to the histograms, which bypass the registry */
+/**
+ * Creates a recorder.
+ * @param labels added to the histograms, which bypass the registry
+ */
 export function createRequestRecorder(labels: Sample["labels"] = {}): RequestRecorder {
   const routes = new Map<string, Map<string, Counts>>();
 

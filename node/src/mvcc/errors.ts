@@ -87,7 +87,10 @@ export function unknownFormat({ path, what, found, known }: UnknownFormat): Stor
   return new StorageError("UNSUPPORTED_FORMAT", message);
 }
 
-/** Checks a file's Raft group. @throws StorageError NEWER_VERSION for an unknown group */
+/**
+ * Checks a file's Raft group.
+ * @throws StorageError NEWER_VERSION for an unknown group
+ */
 export function checkGroup(path: string, group: number): void {
   if (group === RAFT_GROUP) return;
   const message = `${path} belongs to unsupported Raft group ${group} (expected ${RAFT_GROUP})`;
@@ -102,7 +105,10 @@ function systemCode(cause: unknown): string {
     : "";
 }
 
-/** Wraps the failure of a system call. @param attempted for example `write 512 bytes to <path>` */
+/**
+ * Wraps the failure of a system call.
+ * @param attempted for example `write 512 bytes to <path>`
+ */
 export function ioError(attempted: string, cause: unknown): StorageError {
   const code = systemCode(cause);
   if (DISK_FULL_CODES.includes(code)) {

@@ -140,7 +140,10 @@ export function encodeStats(stats: StateStats): Uint8Array {
   return encode(statsFormat, stats, new ByteWriter(88, "pooled"));
 }
 
-/** Decodes the state's stats. @throws DecodeError if they are malformed or inconsistent */
+/**
+ * Decodes the state's stats.
+ * @throws DecodeError if they are malformed or inconsistent
+ */
 export function decodeStats(bytes: Uint8Array): StateStats {
   const stats = decode(statsFormat, bytes);
   const { removedRevision: removed, retainedRevision: retained, compactRevision, revision } = stats;
@@ -151,7 +154,10 @@ export function decodeStats(bytes: Uint8Array): StateStats {
   return stats;
 }
 
-/** Decodes the counter of written batches. @throws DecodeError */
+/**
+ * Decodes the counter of written batches.
+ * @throws DecodeError
+ */
 export function decodeBatches(bytes: Uint8Array): number {
   if (bytes.length !== 8) throw new DecodeError(`${bytes.length} bytes for a number of 64 bits`);
   return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0, true));
@@ -177,7 +183,10 @@ export function encodeConfigurationRow(index: LogIndex, configuration: Configura
   return encode(configurationRowFormat, { index, configuration });
 }
 
-/** Decodes the stored Raft configuration and its log index. @throws DecodeError */
+/**
+ * Decodes the stored Raft configuration and its log index.
+ * @throws DecodeError
+ */
 export function decodeConfigurationRow(bytes: Uint8Array): ConfigurationState {
   return decode(configurationRowFormat, bytes);
 }
@@ -186,7 +195,10 @@ export function encodeSettings(settings: ClusterSettings): Uint8Array {
   return encode(settingsFormat, settings);
 }
 
-/** Decodes the row with the cluster settings. @throws DecodeError, NewerVersionError */
+/**
+ * Decodes the row with the cluster settings.
+ * @throws DecodeError, NewerVersionError
+ */
 export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   return decode(settingsFormat, bytes);
 }
@@ -206,7 +218,10 @@ export function encodeIdempotencyStats(stats: IdempotencyStats): Uint8Array {
   return encode(idempotencyFormat, stats);
 }
 
-/** Decodes the clock and the range of the idempotency records. @throws DecodeError */
+/**
+ * Decodes the clock and the range of the idempotency records.
+ * @throws DecodeError
+ */
 export function decodeIdempotencyStats(bytes: Uint8Array): IdempotencyStats {
   return decode(idempotencyFormat, bytes);
 }
@@ -222,7 +237,10 @@ export class HashCheckpoints {
   readonly #hashes = new Map<number, number>();
   #latest: HashCheckpoint | null = null;
 
-  /** Reads the hash checkpoints that were stored before a restart. @throws StorageError CORRUPT */
+  /**
+   * Reads the hash checkpoints that were stored before a restart.
+   * @throws StorageError CORRUPT
+   */
   static load(engine: Engine): HashCheckpoints {
     const checkpoints = new HashCheckpoints();
     const rows = engine.iterate(CHECKPOINT_RANGE);

@@ -380,7 +380,10 @@ export class StateMachine {
   }
 }
 
-/** Reads a metadata row, or null if it's missing. @throws StorageError CORRUPT, NEWER_VERSION */
+/**
+ * Reads a metadata row, or null if it's missing.
+ * @throws StorageError CORRUPT, NEWER_VERSION
+ */
 function readMeta<T>(engine: Engine, key: Uint8Array, decode: (row: Uint8Array) => T): T | null {
   const [row] = engine.getMany([key]);
   return row === undefined ? null : decodeRow({ path: engine.path, key }, row, decode);
@@ -463,7 +466,10 @@ function decodeEntry(entry: Entry): Decoded | null {
   return entry.type === "command" ? decodeFromLog(entry, decodeCommand) : null;
 }
 
-/** Decodes a log entry's payload. @throws StorageError CORRUPT, NEWER_VERSION */
+/**
+ * Decodes a log entry's payload.
+ * @throws StorageError CORRUPT, NEWER_VERSION
+ */
 function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
   try {
     return decode(entry.data);

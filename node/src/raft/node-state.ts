@@ -100,7 +100,10 @@ export interface NodeState {
   readSequence: number;
 }
 
-/** The leader's state. @throws InvariantViolation on any other role. */
+/**
+ * The leader's state.
+ * @throws InvariantViolation on any other role.
+ */
 export function leadershipOf(node: NodeState): Leadership {
   const { leadership } = node;
   assertInvariant(leadership !== null, () => `node ${node.id} is ${node.role}, not the leader`);

@@ -34,23 +34,35 @@ function assertSafe(value: number, what: string): number {
   return value;
 }
 
-/** Brands a number as a term. @throws RangeError unless it is a safe integer of at least 0. */
+/**
+ * Brands a number as a term.
+ * @throws RangeError unless it is a safe integer of at least 0.
+ */
 export function toTerm(value: number): Term {
   return assertSafe(value, "term") as Term;
 }
 
-/** Brands a number as a log index. @throws RangeError unless a safe integer of at least 0. */
+/**
+ * Brands a number as a log index.
+ * @throws RangeError unless a safe integer of at least 0.
+ */
 export function toLogIndex(value: number): LogIndex {
   return assertSafe(value, "log index") as LogIndex;
 }
 
-/** Brands a number as a node id. @throws RangeError unless a safe integer of at least 1. */
+/**
+ * Brands a number as a node id.
+ * @throws RangeError unless a safe integer of at least 1.
+ */
 export function toNodeId(value: number): NodeId {
   if (value === 0) throw new RangeError("node id must be at least 1, got 0");
   return assertSafe(value, "node id") as NodeId;
 }
 
-/** Brands a cluster id. @throws RangeError unless it is 32 lower-case hexadecimal digits. */
+/**
+ * Brands a cluster id.
+ * @throws RangeError unless it is 32 lower-case hexadecimal digits.
+ */
 export function toClusterId(value: string): ClusterId {
   if (!/^[0-9a-f]{32}$/.test(value)) {
     throw new RangeError(`cluster id must be 32 hexadecimal digits, got ${JSON.stringify(value)}`);
@@ -58,7 +70,10 @@ export function toClusterId(value: string): ClusterId {
   return value as ClusterId;
 }
 
-/** Brands an incarnation. @throws RangeError unless it is 32 lower-case hexadecimal digits. */
+/**
+ * Brands an incarnation.
+ * @throws RangeError unless it is 32 lower-case hexadecimal digits.
+ */
 export function toIncarnation(value: string): Incarnation {
   if (!/^[0-9a-f]{32}$/.test(value)) {
     throw new RangeError(`incarnation must be 32 hexadecimal digits, got ${JSON.stringify(value)}`);

@@ -40,7 +40,10 @@ export interface HousekeepingOptions extends HashCheckOptions {
   compacted(at: { readonly index: LogIndex; readonly term: Term }): void;
   /** See `OtherShards.betterConnected`. */
   betterConnected(): readonly string[];
-  /** Transfers leadership. @param target null for the most caught-up voter */
+  /**
+   * Transfers leadership.
+   * @param target null for the most caught-up voter
+   */
   handOver(target: NodeId | null): Promise<unknown>;
 }
 

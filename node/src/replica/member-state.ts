@@ -52,7 +52,10 @@ export class MemberState {
   diverge(divergence: Divergence): void {
     this.#divergence ??= divergence;
   }
-  /** Records that this member's history lacks committed writes. @returns the message for users */
+  /**
+   * Records that this member's history lacks committed writes.
+   * @returns the message for users
+   */
   rollBack(reason: string): string {
     this.#rollback ??=
       `this member was rolled back, and has lost committed writes: ${reason}. Put its latest ` +

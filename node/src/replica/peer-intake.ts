@@ -57,7 +57,10 @@ export class PeerIntake {
     this.#options.input({ type: "unreachable", nodeId });
   }
 
-  /** Handles a peer's message. @throws DecodeError if it's invalid, which closes the connection */
+  /**
+   * Handles a peer's message.
+   * @throws DecodeError if it's invalid, which closes the connection
+   */
   receive(from: NodeId, message: PeerMessage): void {
     const { forwarding, admin, agreement, lineage } = this.#options;
     if (message.type === "lineage") {

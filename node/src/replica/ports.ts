@@ -263,7 +263,10 @@ export interface Storage {
   retainHistory(revision: number): void;
   /** Replaces the stored lineage. It's durable before any entry that is applied afterwards. */
   saveLineage(record: LineageRecord): void;
-  /** Opens a snapshot. @param purpose by default, a transfer to a peer; a backup omits history */
+  /**
+   * Opens a snapshot.
+   * @param purpose by default, a transfer to a peer; a backup omits history
+   */
   openSnapshot(done: (source: SnapshotSource) => void, purpose?: SnapshotPurpose): void;
   /** Starts to receive a snapshot. The live state stays in use until `SnapshotSink.install`. */
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void;

@@ -91,7 +91,10 @@ export interface StateReader {
    * of values. A missing key gives undefined.
    */
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[];
-  /** Reads one key at a revision. @param revision null for the latest, which the result reports */
+  /**
+   * Reads one key at a revision.
+   * @param revision null for the latest, which the result reports
+   */
   getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult;
   scan(request: ScanRequest): Promise<ScanResult>;
   /**

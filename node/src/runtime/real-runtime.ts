@@ -31,7 +31,10 @@ function sharedIntervals(): Runtime["every"] {
   };
 }
 
-/** Creates the real timers and clocks. @param onFatal must end the process, and never return */
+/**
+ * Creates the real timers and clocks.
+ * @param onFatal must end the process, and never return
+ */
 export function createRealRuntime(onFatal: (error: Error) => never): ServiceRuntime {
   return {
     defer: (task) => {

@@ -22,7 +22,10 @@ export class WriteFailures {
   readonly #intervals: { readonly accepted: number; readonly failed: number }[] = [];
   #last: Counts = { proposalsAccepted: 0, proposalsFailed: 0 };
 
-  /** Records one sampling interval. @param counts totals since the replica started */
+  /**
+   * Records one sampling interval.
+   * @param counts totals since the replica started
+   */
   sample(counts: Counts): void {
     this.#intervals.push({
       accepted: counts.proposalsAccepted - this.#last.proposalsAccepted,

@@ -36,7 +36,10 @@ export class HaltedNode implements NodeService, Sealer {
   readonly #reason: () => string;
   readonly #incarnation = toIncarnation(randomBytes(16).toString("hex"));
 
-  /** Creates a node that rejects all requests. @param reason describes why it can't start */
+  /**
+   * Creates a node that rejects all requests.
+   * @param reason describes why it can't start
+   */
   constructor(name: string, phase: keyof typeof codes, reason: () => string) {
     this.name = name;
     this.#phase = phase;

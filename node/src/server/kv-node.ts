@@ -255,7 +255,10 @@ export class KvNode implements NodeService {
     this.name = setup.config.name;
   }
 
-  /** Recovers what is on the disk; a blank node stays blank. @throws StorageError, Error (ports) */
+  /**
+   * Recovers what is on the disk; a blank node stays blank.
+   * @throws StorageError, Error (ports)
+   */
   async start(): Promise<void> {
     const { directory, log } = this.#setup;
     if (directory.identity === null) {

@@ -206,7 +206,10 @@ interface UnusableDirectory {
   readonly error: Error;
 }
 
-/** Opens the data directory. @throws StorageError if the process must exit */
+/**
+ * Opens the data directory.
+ * @throws StorageError if the process must exit
+ */
 function openDirectory({ config, log }: NodeProcessSetup): DataDir | UnusableDirectory {
   try {
     const onNotice = (text: string): void => log.warn(text);

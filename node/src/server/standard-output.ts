@@ -135,7 +135,10 @@ export class StandardOutput {
     }
   }
 
-  /** Writes a chunk of output to a file. @returns the bytes written, or 0 after an error */
+  /**
+   * Writes a chunk of output to a file.
+   * @returns the bytes written, or 0 after an error
+   */
   #writeToFile({ bytes }: Chunk): Promise<number> {
     this.#isInThreadPool = true;
     return new Promise((resolve) => {

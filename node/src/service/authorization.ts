@@ -87,7 +87,10 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError UNAUTHENTICATED, TOKEN_INVALID, TOKEN_EXPIRED, TOKEN_NOT_YET_VALID
    */
   authenticate(authorization: string | undefined): I;
-  /** Authenticates a client without a token. @throws ApiError TOKEN_EXPIRED, TOKEN_NOT_YET_VALID */
+  /**
+   * Authenticates a client without a token.
+   * @throws ApiError TOKEN_EXPIRED, TOKEN_NOT_YET_VALID
+   */
   authenticateCertificate(certificate: ClientCertificate): I;
   /**
    * Exchanges a user's password for a token.
@@ -106,7 +109,10 @@ export interface Authorizer<I extends Identity = Identity> {
    * Until it has finished, a client with an unknown one gets STARTING too.
    */
   setUsers(directory: Directory | null, isRecovering?: () => boolean): void;
-  /** Returns what is hidden of deleted tenants. @throws ApiError STARTING while it's unknown */
+  /**
+   * Returns what is hidden of deleted tenants.
+   * @throws ApiError STARTING while it's unknown
+   */
   historyFloors(): readonly HistoryFloor[];
   /** Returns the stored bindings as this node's policies change them, or null if they don't. */
   wantedBindings(): readonly Binding[] | null;
@@ -146,6 +152,9 @@ export interface Authorizer<I extends Identity = Identity> {
   namespaces(): readonly string[];
   /** Returns the prefix to which a client is confined, or null if there is none. */
   tenantOf(identity: I): string | null;
-  /** Returns a client's own grants. @throws ApiError FORBIDDEN if there are none */
+  /**
+   * Returns a client's own grants.
+   * @throws ApiError FORBIDDEN if there are none
+   */
   accessOf(identity: I): Access;
 }

@@ -106,7 +106,10 @@ function dedicate(
   return all.toSorted((one, other) => one.shard - other.shard);
 }
 
-/** Validates sorted hints. @throws ReplicaError SHARDING_INVALID */
+/**
+ * Validates sorted hints.
+ * @throws ReplicaError SHARDING_INVALID
+ */
 export function checkPrefixes(prefixes: readonly string[]): void {
   for (const [at, prefix] of prefixes.entries()) {
     if (prefix.length > BOUND_LENGTH_MAX / 2)
@@ -229,7 +232,10 @@ export class ShardAdmin {
     });
   }
 
-  /** Runs one round of replacing lost shards. @returns whether that is known to be complete */
+  /**
+   * Runs one round of replacing lost shards.
+   * @returns whether that is known to be complete
+   */
   async #stepRecovery(shards: readonly ShardClient[], deadline: Deadline): Promise<boolean> {
     const plan = await readPlan(shards, deadline);
     if (plan === null) return false;

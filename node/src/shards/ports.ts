@@ -24,7 +24,10 @@ export interface Channel {
 }
 
 export interface ChannelHandlers {
-  /** Handles a received frame. @throws DecodeError, which closes the channel */
+  /**
+   * Handles a received frame.
+   * @throws DecodeError, which closes the channel
+   */
   onFrame(frame: Uint8Array): void;
   /** Called when bytes arrive, which may be only a part of a frame. */
   onBytes?(): void;

@@ -137,7 +137,10 @@ function isReplacement(
   throw conflict(`cluster ${clusterId} wasn't salvaged from shard ${number} (cluster ${current})`);
 }
 
-/** Plans how to replace lost shards. @returns null if a shard's state changed meanwhile */
+/**
+ * Plans how to replace lost shards.
+ * @returns null if a shard's state changed meanwhile
+ */
 export async function readPlan(
   shards: readonly ShardClient[],
   deadline: Deadline,
@@ -167,7 +170,8 @@ export async function readPlan(
 
 /**
  * Catches the shards up on what their resets would lose: a demotion of the store, and the prepared
- * parts that shard 0 has committed. @returns whether it has proposed anything, so the plan is stale
+ * parts that shard 0 has committed.
+ * @returns whether it has proposed anything, so the plan is stale
  */
 export async function catchUp(
   shards: readonly ShardClient[],

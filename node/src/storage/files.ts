@@ -35,7 +35,10 @@ import { ioError } from "../mvcc/index.ts";
 export interface OpenFile {
   readonly path: string;
   size(): number;
-  /** Fills `into` from `offset`. @returns the bytes read, which are fewer only at the end */
+  /**
+   * Fills `into` from `offset`.
+   * @returns the bytes read, which are fewer only at the end
+   */
   read(into: Uint8Array, offset: number): number;
   /** Writes the chunks consecutively from `offset`. They aren't durable before `sync`. */
   write(chunks: readonly Uint8Array[], offset: number): void;

@@ -239,7 +239,10 @@ export class LogAndState {
     this.snapshots.evictReplaced(() => this.abortInstall(begin));
   }
 
-  /** Writes a snapshot chunk. @returns false if the install has failed or was never begun */
+  /**
+   * Writes a snapshot chunk.
+   * @returns false if the install has failed or was never begun
+   */
   writeChunk(chunk: Uint8Array): boolean {
     return this.#installation?.write(chunk) ?? false;
   }

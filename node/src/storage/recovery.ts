@@ -23,7 +23,10 @@ type CheckedFiles = Pick<FoundOnDisk, "member" | "current" | "state"> & {
   readonly log: ReadOnlyLog;
 };
 
-/** Checks that the state includes the last installed snapshot. @throws StorageError CORRUPT */
+/**
+ * Checks that the state includes the last installed snapshot.
+ * @throws StorageError CORRUPT
+ */
 export function checkInstalled({ member, current, state }: CheckedFiles): void {
   const { appliedIndex } = state.summary;
   const index = current.pendingSnapshot?.index ?? 0;
@@ -48,7 +51,10 @@ export function finishInstall(files: Files, found: FoundOnDisk): CurrentState {
   return finished;
 }
 
-/** Checks that the Raft log and the state machine fit together. @throws StorageError CORRUPT */
+/**
+ * Checks that the Raft log and the state machine fit together.
+ * @throws StorageError CORRUPT
+ */
 export function checkAgreement({ member, current, log, state }: CheckedFiles): void {
   const { appliedIndex, appliedTerm } = state.summary;
   const where = `${member}/${current.state} and ${member}/log`;

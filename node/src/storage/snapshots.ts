@@ -66,7 +66,10 @@ export class Installation implements InstallationTarget {
     return this.#ifItFits(() => this.#import.write(chunk)) ?? false;
   }
 
-  /** Finishes receiving a snapshot. @returns null if it's incomplete, or the disk is too full */
+  /**
+   * Finishes receiving a snapshot.
+   * @returns null if it's incomplete, or the disk is too full
+   */
   finish(): StateSummary | null {
     const summary = this.#ifItFits(() => this.#import.finish());
     // Check the free space again: RocksDB may still merge the new files, which doubles their size.

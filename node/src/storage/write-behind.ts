@@ -170,7 +170,10 @@ export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
     return true;
   }
 
-  /** Ends a handover. @param summary the engine's state, or null if that is unchanged */
+  /**
+   * Ends a handover.
+   * @param summary the engine's state, or null if that is unchanged
+   */
   #takeBack(summary: StateSummary | null): void {
     this.#handedOver -= 1;
     if (summary === null) return;

@@ -41,7 +41,10 @@ export class TransportContext {
   readonly #rejectedDials = new Map<NodeId, number>();
   #rejectionsLogged = 0;
 
-  /** Checks the transport's options. @throws RangeError if a peer secret is too short */
+  /**
+   * Checks the transport's options.
+   * @throws RangeError if a peer secret is too short
+   */
   constructor(options: TransportOptions) {
     const short = options.secrets().find(({ length }) => length < SECRET_BYTES_MIN);
     if (short !== undefined) {
@@ -100,7 +103,10 @@ export class TransportContext {
     );
   }
 
-  /** Wraps an authenticated socket. @param frameBytesMax largest frame, including its header */
+  /**
+   * Wraps an authenticated socket.
+   * @param frameBytesMax largest frame, including its header
+   */
   connection(
     proved: ProvedSocket,
     handlers: ConnectionHandlers,
@@ -131,7 +137,10 @@ export class TransportContext {
     });
   }
 
-  /** Decodes a peer's message and passes it to the Raft replica. @throws DecodeError */
+  /**
+   * Decodes a peer's message and passes it to the Raft replica.
+   * @throws DecodeError
+   */
   receive(peer: NodeId, type: FrameType, body: Uint8Array): void {
     const message = this.#decode(peer, type, body);
     this.counters(peer).messagesReceived += 1;

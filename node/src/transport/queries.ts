@@ -36,7 +36,10 @@ function write(connection: Connection, type: FrameType, body: Uint8Array): void 
   connection.write(connection.encode(type, (out) => out.rest(body)));
 }
 
-/** Decodes a peer's response to a query: its body or its error. @throws DecodeError */
+/**
+ * Decodes a peer's response to a query: its body or its error.
+ * @throws DecodeError
+ */
 function readResult(type: FrameType, body: Uint8Array): Uint8Array | Error {
   if (type === "queryResponse") return body;
   if (type !== "queryError") throw new DecodeError(`frame ${type} in response to a query`);
@@ -124,7 +127,10 @@ export class Queries {
     connection.start(proved.rest);
   }
 
-  /** Ends the queries to and from one peer. @param peer null for all peers */
+  /**
+   * Ends the queries to and from one peer.
+   * @param peer null for all peers
+   */
   close(peer: NodeId | null, reason: string): void {
     for (const one of this.#outgoing) {
       if (peer === null || one.peer === peer) one.settle(new Error(reason));

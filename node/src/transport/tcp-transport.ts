@@ -36,7 +36,10 @@ export class TcpTransport implements Transport {
   #unroutable = 0;
   #closed = false;
 
-  /** Creates the transport. @throws RangeError if the peer secret is shorter than 32 bytes */
+  /**
+   * Creates the transport.
+   * @throws RangeError if the peer secret is shorter than 32 bytes
+   */
   constructor(options: TransportOptions) {
     this.#options = options;
     this.#context = new TransportContext(options);
@@ -64,7 +67,11 @@ export class TcpTransport implements Transport {
     this.#cancelBeat = options.runtime.every(options.limits.pingMs, () => this.#beat());
   }
 
-  /** Starts listening. @returns the port. @throws Error naming the address if that fails */
+  /**
+   * Starts listening.
+   * @returns the port.
+   * @throws Error naming the address if that fails
+   */
   listen(): Promise<number> {
     return this.#listener.listen(this.#options.listen);
   }

@@ -53,7 +53,10 @@ const cases: Record<string, (store: ObjectStore) => Promise<void>> = {
   },
 };
 
-/** Registers the contract tests. @param nameCount more objects than fit in one listing page */
+/**
+ * Registers the contract tests.
+ * @param nameCount more objects than fit in one listing page
+ */
 export function testStoreContract(title: string, open: () => ObjectStore, nameCount: number): void {
   for (const [name, run] of Object.entries(cases))
     test(`the object store "${title}" meets the contract: ${name}`, () => run(open()));

@@ -23,7 +23,10 @@ export class TestKms {
   readonly #key: Buffer;
   #server: Http2Server | null = null;
 
-  /** Creates a fake KMS plugin. @param fixed its socket and key; by default, both are random */
+  /**
+   * Creates a fake KMS plugin.
+   * @param fixed its socket and key; by default, both are random
+   */
   constructor(t: Pick<TestContext, "after">, fixed?: { socket: string; key: Buffer }) {
     this.#key = fixed?.key ?? randomBytes(32);
     if (fixed !== undefined) {

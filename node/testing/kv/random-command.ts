@@ -204,7 +204,10 @@ export function drawTransaction(source: TransactionSource): Command {
 
 const CHANGES = 94;
 
-/** Returns a random command. @param revision the current one, so that conditions often hold */
+/**
+ * Returns a random command.
+ * @param revision the current one, so that conditions often hold
+ */
 export function drawCommand(draw: Draw, revision: number): Command {
   const kind = draw(100);
   if (kind < CHANGES) return drawChangeOf(kind, draw, revision);

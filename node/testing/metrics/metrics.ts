@@ -266,7 +266,10 @@ export interface ParsedMetric {
 
 const SAMPLE_FORM = /^([a-zA-Z_:][\w:]*)(?:\{((?:\w+="(?:[^"\\\n]|\\[\\"n])*",?)*)\})? (\S+)$/;
 
-/** Parses Prometheus text format 0.0.4. @throws Error on invalid syntax or a duplicate */
+/**
+ * Parses Prometheus text format 0.0.4.
+ * @throws Error on invalid syntax or a duplicate
+ */
 export function parseExposition(text: string): Map<string, ParsedMetric> {
   const metrics = new Map<string, ParsedMetric>();
   let current: { name: string; metric: ParsedMetric } | null = null;

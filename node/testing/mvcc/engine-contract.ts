@@ -205,7 +205,10 @@ const cases: Readonly<Record<string, (engine: Engine) => void>> = {
   },
 };
 
-/** Declares the tests that every engine must pass. @param withEngine provides a fresh engine */
+/**
+ * Declares the tests that every engine must pass.
+ * @param withEngine provides a fresh engine
+ */
 export function testEngineContract(
   name: string,
   withEngine: (body: (engine: Engine) => void) => Promise<void>,

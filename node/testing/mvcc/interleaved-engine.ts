@@ -15,7 +15,10 @@ export class InterleavedEngine implements Engine {
   rowsRead = 0;
   seeks = 0;
 
-  /** Wraps an engine. @param before runs before each read and before each iterator is opened */
+  /**
+   * Wraps an engine.
+   * @param before runs before each read and before each iterator is opened
+   */
   constructor(engine: Engine, before: () => void = () => {}) {
     this.#engine = engine;
     this.#before = before;

@@ -52,7 +52,10 @@ export class MemoryEngine implements Engine {
   #rejection: Error | undefined;
   #isClosed = false;
 
-  /** Creates an empty in-memory engine. @param path its name in error messages */
+  /**
+   * Creates an empty in-memory engine.
+   * @param path its name in error messages
+   */
   constructor(path: string = "memory") {
     this.path = path;
     this.#tree = new BTree<string, Uint8Array>();
@@ -93,7 +96,8 @@ export class MemoryEngine implements Engine {
 
   /**
    * Simulates a row with a wrong checksum: reading it fails until it's written again.
-   * @param fraction selects the row, from 0 to 1 @returns its key, or null if there are no rows
+   * @param fraction selects the row, from 0 to 1
+   * @returns its key, or null if there are no rows
    */
   corrupt(fraction: number): Uint8Array | null {
     const key = this.#tree.keysArray()[Math.floor(fraction * this.#tree.size)];

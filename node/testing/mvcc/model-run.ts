@@ -64,7 +64,10 @@ export interface ModelOptions {
   readonly engine: "memory" | "rocksdb";
 }
 
-/** Runs the model test for one seed. @throws Error with the seed, at the first mismatch */
+/**
+ * Runs the model test for one seed.
+ * @throws Error with the seed, at the first mismatch
+ */
 export async function runModel(options: ModelOptions): Promise<ModelStats> {
   const { seed, entries, engine } = options;
   const draw = drawFrom(seededRandom(seed));

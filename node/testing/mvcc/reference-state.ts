@@ -120,7 +120,10 @@ export class ReferenceState {
     return this.#records.map(({ id }) => id);
   }
 
-  /** Applies a command to the model. @param timestampMs the leader's clock */
+  /**
+   * Applies a command to the model.
+   * @param timestampMs the leader's clock
+   */
   apply(
     command: Command,
     entry: Pick<Entry, "index" | "term">,

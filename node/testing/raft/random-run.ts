@@ -361,7 +361,10 @@ class RandomRun {
   }
 }
 
-/** Executes one random run. @throws on any safety violation or lack of progress */
+/**
+ * Executes one random run.
+ * @throws on any safety violation or lack of progress
+ */
 export function runRandomly(seed: number, trace: (line: string) => void = () => {}): RunStats {
   const run = new RandomRun(seed, trace);
   run.disturb(ACTIONS);

@@ -92,7 +92,10 @@ export class SimulatedStates implements StateDirectories {
     return this.availableBytes;
   }
 
-  /** Corrupts one row of the newest state. @returns a description of it, or null if empty */
+  /**
+   * Corrupts one row of the newest state.
+   * @returns a description of it, or null if empty
+   */
   corrupt(random: () => number): string | null {
     const name = this.list().at(-1) ?? "";
     const key = this.#engines.get(name)?.corrupt(random()) ?? null;
@@ -119,7 +122,10 @@ export class SimulatedDisk {
   readonly random: () => number;
   readonly #options: StorageOptions;
 
-  /** Creates an empty disk. @param random a seeded generator that decides what a crash loses */
+  /**
+   * Creates an empty disk.
+   * @param random a seeded generator that decides what a crash loses
+   */
   constructor(random: () => number, options: StorageOptions = SIMULATED_STORAGE) {
     this.random = random;
     this.#options = options;
@@ -170,7 +176,10 @@ export class SimulatedDisk {
     this.states.crash(this.random);
   }
 
-  /** Flips one bit of a log segment. @returns where, for the failure message */
+  /**
+   * Flips one bit of a log segment.
+   * @returns where, for the failure message
+   */
   corruptLog(): string {
     const directory = logDirectory(`${SIMULATED_ROOT}/${MEMBER_DIRECTORY}`);
     const names = this.files.list(directory);
@@ -180,7 +189,10 @@ export class SimulatedDisk {
     return `${path} at byte ${offset}`;
   }
 
-  /** Corrupts a block of the state, so that reads fail its checksum. @returns the location */
+  /**
+   * Corrupts a block of the state, so that reads fail its checksum.
+   * @returns the location
+   */
   corruptState(): string | null {
     return this.states.corrupt(this.random);
   }

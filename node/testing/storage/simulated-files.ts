@@ -67,7 +67,10 @@ export class SimulatedFiles implements Files {
   #misdirectBy = 0;
   #deferSync: (perform: () => void, bytes: number) => void = (perform) => perform();
 
-  /** Creates an empty file system. @param random a seeded generator of numbers in [0, 1) */
+  /**
+   * Creates an empty file system.
+   * @param random a seeded generator of numbers in [0, 1)
+   */
   constructor(random: () => number) {
     this.#random = random;
   }

@@ -220,7 +220,10 @@ export function exportFrom(test: TestStorage): {
   return { metadata: source.metadata, chunks };
 }
 
-/** Installs a snapshot. @returns whether it was reported installed */
+/**
+ * Installs a snapshot.
+ * @returns whether it was reported installed
+ */
 export function installInto(
   test: TestStorage,
   { metadata, chunks }: ReturnType<typeof exportFrom>,

@@ -40,7 +40,11 @@ export class HealthServer {
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
-  /** Starts listening. @returns the actual port, never 0 @throws if the port is in use */
+  /**
+   * Starts listening.
+   * @returns the actual port, never 0
+   * @throws if the port is in use
+   */
   async listen(port: number): Promise<number> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once("error", reject);

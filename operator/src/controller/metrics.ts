@@ -194,7 +194,10 @@ export class OperatorMetrics {
     this.#counter("queueRetries").inc();
   }
 
-  /** Records a cluster's status. @param succeededAt epoch ms, or null if the reconcile failed */
+  /**
+   * Records a cluster's status.
+   * @param succeededAt epoch ms, or null if the reconcile failed
+   */
   noteCluster(key: ClusterKey, status: KVClusterStatus, succeededAt: number | null): void {
     const labels = labelsOf(key);
     // The Archiving and Restorable conditions disappear when `spec.backup` is removed.

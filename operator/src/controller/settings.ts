@@ -158,7 +158,10 @@ interface SettingsSources {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-/** Parses the settings. @throws {SettingsError} that names every invalid flag or variable */
+/**
+ * Parses the settings.
+ * @throws {SettingsError} that names every invalid flag or variable
+ */
 export function readSettings({ argv, env }: SettingsSources): OperatorSettings {
   const flags = parseFlags(argv);
   const values: Record<string, unknown> = {};

@@ -25,7 +25,10 @@ class TokenBucket {
     this.#filledAt = monotonic();
   }
 
-  /** Reserves a token, possibly a future one. @returns the ms until it's available */
+  /**
+   * Reserves a token, possibly a future one.
+   * @returns the ms until it's available
+   */
   reserve(): number {
     const { perSecond, burst } = this.#settings;
     const now = this.#monotonic();
@@ -125,7 +128,10 @@ export class WorkQueue {
     this.#waiting.set(key, { at, cancel });
   }
 
-  /** Requeues a failed key with backoff. @returns the delay in ms */
+  /**
+   * Requeues a failed key with backoff.
+   * @returns the delay in ms
+   */
   addRateLimited(key: string): number {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);

@@ -55,7 +55,11 @@ export interface Applied {
   readonly response: LiveObject;
 }
 
-/** Executes one action. @returns the applied object, or null if none @throws KubeError */
+/**
+ * Executes one action.
+ * @returns the applied object, or null if none
+ * @throws KubeError
+ */
 export async function execute(
   connection: KubeConnection,
   cluster: KVCluster,

@@ -13,7 +13,10 @@ export interface CrdError {
 
 const PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/** Returns the problem with the CRDs, or null. @throws KubeError if a CRD can't be read */
+/**
+ * Returns the problem with the CRDs, or null.
+ * @throws KubeError if a CRD can't be read
+ */
 export async function checkCrd(connection: KubeConnection): Promise<CrdError | null> {
   for (const { plural } of [resources.kvCluster, resources.kvRestore]) {
     const problem = await checkOne(connection, `${plural}.${API_GROUP}`);

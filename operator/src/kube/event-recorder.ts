@@ -59,7 +59,10 @@ export class EventRecorder {
     this.#options = options;
   }
 
-  /** Records an Event on a cluster. @throws KubeError */
+  /**
+   * Records an Event on a cluster.
+   * @throws KubeError
+   */
   async record(cluster: Regarded, event: EventIntent): Promise<void> {
     const now = this.#options.clock.monotonic();
     const name = eventName(cluster, event);

@@ -101,7 +101,10 @@ export class LeaseElector {
     return work.isExpired ? "lost" : "stopped";
   }
 
-  /** Extends leadership. @returns the ms left, counted from before the renewal was sent */
+  /**
+   * Extends leadership.
+   * @returns the ms left, counted from before the renewal was sent
+   */
   #hold(renewedAt: number): number {
     this.#heldUntil = renewedAt + RENEW_LIMIT_MS;
     return Math.max(0, this.#heldUntil - this.#options.clock.monotonic());

@@ -24,7 +24,10 @@ export class LeadershipTransfers {
   readonly #asked = new Map<string, Asked>();
   readonly #monotonic: () => number;
 
-  /** Creates the limiter of leadership transfers. @param monotonic a monotonic clock in ms */
+  /**
+   * Creates the limiter of leadership transfers.
+   * @param monotonic a monotonic clock in ms
+   */
   constructor(monotonic: () => number) {
     this.#monotonic = monotonic;
   }

@@ -88,7 +88,10 @@ async function removeMember(store: Store, nodeId: number): Promise<StoreResult> 
   return { type: "done" };
 }
 
-/** Checks that a cluster ID is the KVCluster's, if it has one. @throws FOREIGN_CLUSTER */
+/**
+ * Checks that a cluster ID is the KVCluster's, if it has one.
+ * @throws FOREIGN_CLUSTER
+ */
 export function assertSameCluster(cluster: KVCluster, clusterId: string): void {
   const known = cluster.status?.clusterId;
   if (known === undefined || known === clusterId) return;
@@ -96,7 +99,10 @@ export function assertSameCluster(cluster: KVCluster, clusterId: string): void {
   throw new MembersError("FOREIGN_CLUSTER", message);
 }
 
-/** Requests a leadership transfer. @throws MembersError LEADER_UNCHANGED if one failed before */
+/**
+ * Requests a leadership transfer.
+ * @throws MembersError LEADER_UNCHANGED if one failed before
+ */
 async function transferLeadership(store: Store, to: string | null): Promise<StoreResult> {
   const { pod, knows } = leaderIn(store);
   const key = store.cluster.metadata;

@@ -16,7 +16,10 @@ export function parseTime(text: string): number | null {
   return Number.isNaN(ms) ? null : ms;
 }
 
-/** Parses a duration to ms. @param text whole hours, minutes or seconds, such as `90m` */
+/**
+ * Parses a duration to ms.
+ * @param text whole hours, minutes or seconds, such as `90m`
+ */
 export function durationMs(text: string): number {
   const unitSeconds = text.endsWith("h") ? 3600 : text.endsWith("m") ? 60 : 1;
   return Number.parseInt(text, 10) * unitSeconds * 1000;

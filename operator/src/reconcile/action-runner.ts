@@ -104,7 +104,10 @@ export class ActionRunner {
     if (result.type === "bootstrapped") writer.noteNewStore(result.clusterId);
   }
 
-  /** Confirms that a node isn't a member. @throws if it is, or if the store can't confirm it */
+  /**
+   * Confirms that a node isn't a member.
+   * @throws if it is, or if the store can't confirm it
+   */
   async #proveNoMember(member: string, access: StoreAccess): Promise<void> {
     const { members, decision } = this.#options;
     if ((await members.confirmMembers(decision.cluster, access)).has(member)) {

@@ -62,7 +62,10 @@ export class Decision {
     this.#events = [];
   }
 
-  /** Reads the cluster again. @throws ClusterLost */
+  /**
+   * Reads the cluster again.
+   * @throws ClusterLost
+   */
   async refresh(): Promise<KVCluster> {
     const { kube, operatorClass } = this.#options;
     const { metadata } = this.#cluster;

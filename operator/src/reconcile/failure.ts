@@ -115,7 +115,10 @@ export class ClusterLost extends Error {
 export class Attempts {
   readonly failures: Failure[] = [];
 
-  /** Runs a task and records its failure. @returns null if it succeeded */
+  /**
+   * Runs a task and records its failure.
+   * @returns null if it succeeded
+   */
   async make(what: string, task: () => Promise<void>): Promise<Failure | null> {
     try {
       await task();

@@ -55,7 +55,10 @@ export interface KubePort {
    * @throws KubeError
    */
   observe(cluster: KVCluster, mode?: ReadMode): Promise<KubeView>;
-  /** Executes an action. Repeating it is safe. @throws KubeError */
+  /**
+   * Executes an action. Repeating it is safe.
+   * @throws KubeError
+   */
   execute(cluster: KVCluster, action: KubeAction): Promise<void>;
   /**
    * Writes the complete status, with the resourceVersion of `cluster` as a precondition. A status
@@ -63,7 +66,10 @@ export interface KubePort {
    * @throws KubeError of code `conflict` if `cluster` is stale
    */
   writeStatus(cluster: KVCluster, status: KVClusterStatus): Promise<void>;
-  /** Records an Event on the KVCluster. Repeats are merged into a series. @throws KubeError */
+  /**
+   * Records an Event on the KVCluster. Repeats are merged into a series.
+   * @throws KubeError
+   */
   recordEvent(cluster: KVCluster, event: EventIntent): Promise<void>;
   /** The secret that signs the operator's tokens. Returns null if its Secret doesn't exist. */
   adminSecret(cluster: KVCluster): Promise<Uint8Array | null>;
@@ -73,7 +79,10 @@ export interface KubePort {
 export interface MembersPort {
   /** Queries all pods that have an IP, in parallel. One that times out is `unreachable`. */
   queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]>;
-  /** Sends a request to the store. @throws MembersError with the node's error code */
+  /**
+   * Sends a request to the store.
+   * @throws MembersError with the node's error code
+   */
   execute(cluster: KVCluster, action: StoreAction, view: StoreAccess): Promise<StoreResult>;
   /**
    * The names of the current members, from the leader, confirmed by a majority of the voters and a

@@ -257,7 +257,10 @@ export interface WireObject {
   metadata: Record<string, unknown>;
 }
 
-/** Serves a request for one object. @param name from the path; a POST has it in the body */
+/**
+ * Serves a request for one object.
+ * @param name from the path; a POST has it in the body
+ */
 function serveObject(exchange: Exchange, objects: Map<string, WireObject>, name?: string): void {
   const { method } = exchange;
   const sent = method === "GET" ? {} : exchange.json();

@@ -2,7 +2,10 @@
 import type { BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import { CLUSTER_ID, NOW } from "./scene.ts";
 
-/** Builds a backup status. @param shards how each shard differs from a healthy one */
+/**
+ * Builds a backup status.
+ * @param shards how each shard differs from a healthy one
+ */
 export function backupReport(...shards: readonly Partial<ShardBackupStatus>[]): BackupStatus {
   const from = { revision: 1, timeMs: NOW - 59_500 };
   const periods = shards[0]?.periods ?? [{ from, to: { revision: 9, timeMs: NOW } }];

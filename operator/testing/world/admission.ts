@@ -19,7 +19,10 @@ function isGranted(verb: string, resource: string): boolean {
   return verbs.split(", ").includes(verb);
 }
 
-/** Admits a change of an existing object's owners. @throws SimKubeError forbidden */
+/**
+ * Admits a change of an existing object's owners.
+ * @throws SimKubeError forbidden
+ */
 export function admitOwnerChange({ plural }: Resource): void {
   if (isGranted("delete", plural)) return;
   throw new SimKubeError(
@@ -28,7 +31,10 @@ export function admitOwnerChange({ plural }: Resource): void {
   );
 }
 
-/** Admits a server-side apply. @throws SimKubeError forbidden, invalid */
+/**
+ * Admits a server-side apply.
+ * @throws SimKubeError forbidden, invalid
+ */
 export function admitApply(object: KubeObject, live: KubeObject | undefined): void {
   const owners = object.metadata.ownerReferences ?? [];
   const blocked = owners.find(

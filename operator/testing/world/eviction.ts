@@ -4,7 +4,10 @@ import type { KubeObject } from "../../src/model/index.ts";
 import { SimKubeError } from "./error.ts";
 import type { SimKubernetes, SimPod } from "./kubernetes.ts";
 
-/** Checks an eviction against a disruption budget. @throws SimKubeError disruptionBudget */
+/**
+ * Checks an eviction against a disruption budget.
+ * @throws SimKubeError disruptionBudget
+ */
 export function admitEviction(
   { pods, statefulSet }: SimKubernetes,
   pod: SimPod,

@@ -149,7 +149,10 @@ export class SimKubernetes {
       .map((pod) => ({ pod: pod.name, disk: this.claimAt(pod.ordinal)?.disk ?? null }));
   }
 
-  /** Advances the simulation by `ms`. @param isReady the result of a node's readiness probe */
+  /**
+   * Advances the simulation by `ms`.
+   * @param isReady the result of a node's readiness probe
+   */
   tick(ms: number, isReady: (pod: SimPod) => boolean): void {
     this.now += ms;
     this.#control();

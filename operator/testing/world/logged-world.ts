@@ -81,7 +81,10 @@ export class LoggedWorld extends ShardedWorld implements Network {
     this.#acknowledged &= keysOn(this.claims());
   }
 
-  /** Checks the claims that the operator has just deleted. @param before from `claims` */
+  /**
+   * Checks the claims that the operator has just deleted.
+   * @param before from `claims`
+   */
   checkDeletions(before: readonly SimClaim[]): void {
     const left = this.claims();
     const logs = left.flatMap((claim) => logOf(claim) ?? []);

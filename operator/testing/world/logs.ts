@@ -308,7 +308,10 @@ export class LoggedNodes extends SimNodes {
     };
   }
 
-  /** Returns the leader that the operator's requests reach. @throws if there is none */
+  /**
+   * Returns the leader that the operator's requests reach.
+   * @throws if there is none
+   */
   reachedLeader(): Process {
     return (
       this.leaders().find(({ pod }) => isLinked(this.#network, "operator", pod.name)) ??

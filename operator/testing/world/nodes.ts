@@ -60,7 +60,10 @@ export class SimNodes {
     return isMember && store.leader !== null && store.commitIndex - disk.matchIndex <= CAUGHT_UP;
   }
 
-  /** Queries the nodes. @param unreachable the probability that a response is lost */
+  /**
+   * Queries the nodes.
+   * @param unreachable the probability that a response is lost
+   */
   queryNodes(pods: readonly ObservedPod[], unreachable: number): readonly NodeView[] {
     return pods
       .filter(({ ip }) => ip !== null)

@@ -106,7 +106,10 @@ export class SimOperator {
     return plan;
   }
 
-  /** Executes actions. @param publish writes the status; called before a member is replaced */
+  /**
+   * Executes actions.
+   * @param publish writes the status; called before a member is replaced
+   */
   #execute(actions: readonly Action[], publish: () => void = () => {}): boolean {
     for (const action of actions) {
       const key = JSON.stringify(action);

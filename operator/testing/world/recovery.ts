@@ -135,7 +135,10 @@ export class SimRecovery {
     return true;
   }
 
-  /** Deletes a pod of a recovery. @returns false if it doesn't belong to one */
+  /**
+   * Deletes a pod of a recovery.
+   * @returns false if it doesn't belong to one
+   */
   deletePod(uid: string, force: boolean): boolean {
     const pod = this.pods.find((one) => one.uid === uid);
     if (force || pod?.isLeaving === false) this.pods = this.pods.filter((one) => one !== pod);

@@ -62,7 +62,10 @@ export class SimRestore {
     else this.#planPod = pod;
   }
 
-  /** Deletes a pod of the restore. @returns false if the UID belongs to another pod */
+  /**
+   * Deletes a pod of the restore.
+   * @returns false if the UID belongs to another pod
+   */
   deletePod(uid: string): boolean {
     if (this.#pod?.fixed.uid === uid) this.#pod = null;
     else if (this.#planPod?.fixed.uid === uid) this.#planPod = null;

@@ -46,7 +46,10 @@ export function canLoseData(scene: Scene): boolean {
   return lasting.length - 1 >= quorumOf(voters.length);
 }
 
-/** Checks a scale-down. @throws Violation if the store's data would then depend on its pods */
+/**
+ * Checks a scale-down.
+ * @throws Violation if the store's data would then depend on its pods
+ */
 export function checkScaleDown(scene: Scene, member: SimMember): void {
   if (member.role === "learner" || !isLasting(scene, member)) return;
   const rest = scene.store.voters().filter(({ id }) => id !== member.id);
@@ -55,7 +58,10 @@ export function checkScaleDown(scene: Scene, member: SimMember): void {
   throw new Violation(`${member.name} has data, and ${lasting.length} others would keep theirs`);
 }
 
-/** Checks a replacement. @throws Violation unless the member is lost, corrupt or unreachable */
+/**
+ * Checks a replacement.
+ * @throws Violation unless the member is lost, corrupt or unreachable
+ */
 export function checkReplacement(scene: Scene, member: SimMember, replicas: number): void {
   const { kubernetes, store } = scene;
   if (!isIntact(scene, member)) return;

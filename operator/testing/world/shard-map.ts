@@ -97,7 +97,10 @@ export class SimShardMap {
     this.current = older;
   }
 
-  /** Simulates `GET /v1/shards` on a leader. @param isSetUp whether sharding is on */
+  /**
+   * Simulates `GET /v1/shards` on a leader.
+   * @param isSetUp whether sharding is on
+   */
   respond(isSetUp: boolean): ShardsResponse {
     const { random, store } = this.#home;
     const isStale = random.chance(this.unreliability);
@@ -139,7 +142,10 @@ export class SimShardMap {
     if (rejection !== null) throw conflict(rejection);
   }
 
-  /** Applies a sharding request. @returns why it is rejected, or null */
+  /**
+   * Applies a sharding request.
+   * @returns why it is rejected, or null
+   */
   #configure(request: ShardingRequest): string | null {
     const { now, store, shards: worlds } = this.#home;
     if (!this.#isUp(0) || this.salvaged !== null) return "shard 0 is down";

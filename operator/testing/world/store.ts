@@ -102,7 +102,10 @@ export class SimStore {
     return this.commitIndex;
   }
 
-  /** Removes a member. @param isReplacement its node will rejoin as a new member */
+  /**
+   * Removes a member.
+   * @param isReplacement its node will rejoin as a new member
+   */
   remove(id: number, isReplacement = false): void {
     this.commitIndex += 1;
     this.members = this.members.filter((member) => member.id !== id);
@@ -138,7 +141,10 @@ export class SimStore {
     return voters.length > 0 && up >= quorumOf(voters.length);
   }
 
-  /** Advances the store one tick. @param writes entries that clients write if it has a leader */
+  /**
+   * Advances the store one tick.
+   * @param writes entries that clients write if it has a leader
+   */
   tick(live: readonly Live[], writes: number): void {
     if (this.clusterId === null) return;
     this.#elect(live);

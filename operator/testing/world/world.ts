@@ -71,7 +71,10 @@ export interface Sharding {
   isDetached(shard: World): boolean;
   hasKeys(shard: World): boolean;
   report(shard: World, pod: SimPod): ShardsReport;
-  /** Executes an operator action that affects several shards. @returns false for any other */
+  /**
+   * Executes an operator action that affects several shards.
+   * @returns false for any other
+   */
   execute(shard: World, action: Action): boolean;
 }
 
@@ -297,7 +300,10 @@ export class World {
     if (key === this.statefulSetKey) this.kubernetes.statefulSet = null;
   }
 
-  /** Writes the status. @returns false if `seen` isn't the KVCluster's latest version */
+  /**
+   * Writes the status.
+   * @returns false if `seen` isn't the KVCluster's latest version
+   */
   writeStatus(seen: KVCluster, status: KVClusterStatus): boolean {
     if (seen.metadata.resourceVersion !== this.#cluster?.metadata.resourceVersion) return false;
     const { clusterId } = this.cluster.status ?? {};
@@ -369,7 +375,10 @@ export class World {
     return this.#history.at(-1 - by) ?? this.#history[0] ?? this.observe();
   }
 
-  /** Executes an action of the operator. @throws Violation, SimKubeError */
+  /**
+   * Executes an action of the operator.
+   * @throws Violation, SimKubeError
+   */
   execute(action: Action): void {
     const logged = "object" in action ? { ...action, object: keyOf(action.object) } : action;
     this.log.push(`operator: ${JSON.stringify(logged)}`);

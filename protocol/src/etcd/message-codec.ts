@@ -39,7 +39,10 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The codec of a message, in the Protocol Buffers binary format. */
 export interface Message<T> {
   encode(message: T): Uint8Array;
-  /** Decodes a message. @param partsMax limits nested messages and list items, to bound memory */
+  /**
+   * Decodes a message.
+   * @param partsMax limits nested messages and list items, to bound memory
+   */
   decode(input: Uint8Array, partsMax?: number): T;
   /** Encodes the message as part of an enclosing message. */
   write(writer: BinaryWriter, message: T): BinaryWriter;
@@ -144,7 +147,10 @@ export function choice<T extends number>(
   })(number);
 }
 
-/** A nested message field. @param inner a function, since definitions can refer to each other */
+/**
+ * A nested message field.
+ * @param inner a function, since definitions can refer to each other
+ */
 export function nested<T>(number: number, inner: () => Message<T>): Field<T | undefined> {
   return scalar<T | undefined>({
     type: "message",

@@ -29,7 +29,10 @@ export function fieldsOf(value: Json | undefined): JsonObject {
   return isJsonObject(value) ? value : {};
 }
 
-/** Checks the limits, and reports whether an integer was rounded. @throws RangeError */
+/**
+ * Checks the limits, and reports whether an integer was rounded.
+ * @throws RangeError
+ */
 export function checkLimits(object: Json): { readonly isRounded: boolean } {
   let [values, characters, isRounded] = [0, 0, false];
   const visit = (value: Json, depth: number): void => {

@@ -35,7 +35,10 @@ type Word = string | number;
 /** Settings that make a node trim its log almost as soon as possible. */
 export const SHORT_LOG = { snapshotCatchupEntries: 10, trimEntries: 10 } as const;
 
-/** Runs the backup tool without an archive's flags. @returns the JSON that it prints */
+/**
+ * Runs the backup tool without an archive's flags.
+ * @returns the JSON that it prints
+ */
 export async function runTool(...words: readonly string[]): Promise<ReturnType<JSON["parse"]>> {
   const tool = programOf("node/src/bin/backup-tool.ts");
   const { stdout } = await promisify(execFile)(process.execPath, [tool, ...words], { env: {} });
@@ -196,7 +199,10 @@ export class Site {
     await this.cluster.isReady(this.node);
   }
 
-  /** Writes a key, and waits until the write is restorable. @returns its revision */
+  /**
+   * Writes a key, and waits until the write is restorable.
+   * @returns its revision
+   */
   async save(key: string, value = ""): Promise<number> {
     const { revision } = await this.client.put(key, value);
     await archived(this.client, revision);

@@ -25,7 +25,10 @@ async function startListening(node: TestNode): Promise<void> {
   await eventually("it listens", () => fetch(`${node.clientAddress}/livez`));
 }
 
-/** Copies the nodes' disks. @returns a function that rolls the nodes back to those copies */
+/**
+ * Copies the nodes' disks.
+ * @returns a function that rolls the nodes back to those copies
+ */
 async function snapshotDisks(
   archive: TestArchive,
   nodes: readonly TestNode[],

@@ -41,7 +41,10 @@ export class ArmMachine {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  /** Runs `make images` for arm64. @returns the directory with the image's files */
+  /**
+   * Runs `make images` for arm64.
+   * @returns the directory with the image's files
+   */
   async buildNodeImage(): Promise<string> {
     await this.#makeBaseImage();
     const environment = { ARCH: "arm64", IMAGES: "node", TOOL: "buildah", TAG: "emulated" };
@@ -59,7 +62,10 @@ export class ArmMachine {
     this.#run("buildah", ["commit", "--quiet", "--rm", container, baseImageName()]);
   }
 
-  /** Runs a program. @returns the last line of its output */
+  /**
+   * Runs a program.
+   * @returns the last line of its output
+   */
   #run(program: string, given: readonly string[], environment: NodeJS.ProcessEnv = {}): string {
     const { status, stdout, stderr, error } = spawnSync(program, given, {
       cwd: root,

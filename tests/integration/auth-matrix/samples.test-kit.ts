@@ -127,7 +127,10 @@ const samples: Readonly<Record<string, Sample>> = {
   "GET /v1/maintenance/snapshot": admin({ method: "GET", url: "/v1/maintenance/snapshot" }),
 };
 
-/** Returns a route's sample request. @throws Error if it has none, since every route needs one */
+/**
+ * Returns a route's sample request.
+ * @throws Error if it has none, since every route needs one
+ */
 export function sampleOf({ method, url }: RegisteredRoute): Sample {
   const sample = samples[`${method} ${url}`];
   if (sample !== undefined) return sample;

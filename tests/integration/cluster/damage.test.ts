@@ -64,7 +64,10 @@ function usedBytes(bytes: Buffer): number {
   return end;
 }
 
-/** Keeps reading a node's keys until it reports corruption. @returns how many reads succeeded */
+/**
+ * Keeps reading a node's keys until it reports corruption.
+ * @returns how many reads succeeded
+ */
 async function readUntilCorrupt(cluster: TestCluster, node: TestNode): Promise<number> {
   let responded = 0;
   await eventually(`${node.name} is corrupt`, async () => {

@@ -101,7 +101,10 @@ function diskTest(
   });
 }
 
-/** Writes until a put is rejected. @returns the number of puts, and the error */
+/**
+ * Writes until a put is rejected.
+ * @returns the number of puts, and the error
+ */
 async function flood(client: KVStoreClient): Promise<readonly [number, Error]> {
   const value = Buffer.alloc(64 * 1024, 1);
   for (let puts = 0; puts < FLOOD_PUTS_MAX; puts += 1) {

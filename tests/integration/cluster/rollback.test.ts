@@ -7,7 +7,10 @@ import { metric } from "../harness/metric.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually, WAIT_MS } from "../harness/polling.test-kit.ts";
 
-/** Copies a running node's disk. @returns a function that kills the node and puts the copy back */
+/**
+ * Copies a running node's disk.
+ * @returns a function that kills the node and puts the copy back
+ */
 function snapshot(node: TestNode): () => Promise<void> {
   const copy = `${node.dataDir}-snapshot`;
   node.pause();

@@ -78,7 +78,10 @@ function readWithinShard({ type, body }: Frame): unknown {
   }
 }
 
-/** Passes request frames to a shard's server. @returns the calls that it would execute */
+/**
+ * Passes request frames to a shard's server.
+ * @returns the calls that it would execute
+ */
 async function readCalls(frames: readonly Frame[]): Promise<readonly unknown[]> {
   const calls: unknown[] = [];
   const handlerOf = (method: string) => (request: unknown, deadline: Deadline) => {
@@ -98,7 +101,10 @@ async function readCalls(frames: readonly Frame[]): Promise<readonly unknown[]> 
   return calls;
 }
 
-/** Passes response frames to a router's link. @returns the positions, reports and responses */
+/**
+ * Passes response frames to a router's link.
+ * @returns the positions, reports and responses
+ */
 async function readResponses(frames: readonly Frame[]): Promise<readonly unknown[]> {
   const seen: unknown[] = [];
   const sessions: ChannelHandlers[] = [];

@@ -92,7 +92,10 @@ export function releases(): readonly string[] {
   return readdirSync(FIXTURES).filter((name) => /^\d/.test(name));
 }
 
-/** Unpacks a fixture into a directory. @returns the contents of its expected.json */
+/**
+ * Unpacks a fixture into a directory.
+ * @returns the contents of its expected.json
+ */
 export function unpack<T>(release: string, fixture: string, directory: string): T {
   const file = join(FIXTURES, release, `${fixture}.tar.gz`);
   execFileSync("tar", ["-xzf", file, "--no-same-owner", "-C", directory]);

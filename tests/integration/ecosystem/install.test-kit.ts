@@ -50,13 +50,19 @@ export function fromDebian(...packages: readonly string[]): void {
   run(["apt-get", "install", "--yes", "--no-install-recommends", ...packages]);
 }
 
-/** Installs a conda-forge package and returns its binary's path. @param spec `name=version` */
+/**
+ * Installs a conda-forge package and returns its binary's path.
+ * @param spec `name=version`
+ */
 export function fromCondaForge(spec: string, binary: string): string {
   const create = ["micromamba", "create", "--yes", "--prefix", "./env", "-c", "conda-forge", spec];
   return join(installOnce(create), "env/bin", binary);
 }
 
-/** Builds a file of programs/, and returns the binary's path. @param module `path version` */
+/**
+ * Builds a file of programs/, and returns the binary's path.
+ * @param module `path version`
+ */
 export function fromGo(module: string, source: string): string {
   const files = {
     "go.mod": `module program\ngo 1.26\nrequire ${module}\n`,

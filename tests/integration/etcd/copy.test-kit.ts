@@ -22,7 +22,10 @@ function tokenOf(
 export interface RunningKv {
   prints(pattern: RegExp): Promise<void>;
   signal(signal: NodeJS.Signals): void;
-  /** Waits for the given exit code, or for a signal if it's null. @returns the output */
+  /**
+   * Waits for the given exit code, or for a signal if it's null.
+   * @returns the output
+   */
   exits(code: number | null): Promise<string>;
   /** Sends Ctrl-C to the running `kv` command, and expects it to exit successfully. */
   finish(): Promise<string>;

@@ -24,7 +24,10 @@ const UNUSED = 1n;
 /** A value of about the largest size that etcd accepts. */
 const LARGE = "x".repeat(1.5 * 2 ** 20 - 100);
 
-/** Writes a history whose beginning is compacted. @returns the compact revision */
+/**
+ * Writes a history whose beginning is compacted.
+ * @returns the compact revision
+ */
 async function writeHistory({ etcd, source }: Move): Promise<bigint> {
   for (const id of [SESSION, UNUSED, 2n]) await source.grant(id);
   await source.fill("many/", 6);
@@ -169,7 +172,10 @@ async function addAccounts({ etcd }: Move): Promise<void> {
   await etcd.ctl("user", "grant-role", "shop", "shop");
 }
 
-/** Logs in as `shop`. @returns the response's status */
+/**
+ * Logs in as `shop`.
+ * @returns the response's status
+ */
 async function logIn({ nodes }: TestCluster, password: string): Promise<number> {
   const response = await fetch(`${nodes[0]?.clientAddress}/v1/login`, {
     method: "POST",

@@ -150,7 +150,10 @@ export class GrpcClient implements Disposable {
     return new TestCall(stream, [request, response]);
   }
 
-  /** Calls a gRPC method. @throws Error with the status code and its message */
+  /**
+   * Calls a gRPC method.
+   * @throws Error with the status code and its message
+   */
   async call<M extends keyof Methods>(method: M, request: Methods[M][0]): Promise<Methods[M][1]> {
     const call = this.open(method).send(request).end();
     let response = await call.next();

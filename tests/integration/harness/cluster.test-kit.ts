@@ -59,7 +59,10 @@ export interface ClusterOptions {
 export const defaultOptions: { isRestored?: boolean } = {};
 
 export interface PeerNetwork {
-  /** Creates a link to a node's peer port. @returns the address at which peers reach it */
+  /**
+   * Creates a link to a node's peer port.
+   * @returns the address at which peers reach it
+   */
   lay(name: string, peerAddress: string): Promise<string>;
   /** Returns the environment variables that a node needs to use this network. */
   environmentOf(name: string): Readonly<Record<string, string>>;
@@ -168,7 +171,10 @@ export class TestCluster {
     }
   }
 
-  /** Adds a blank node as a learner, which the leader later promotes. @returns its ID */
+  /**
+   * Adds a blank node as a learner, which the leader later promotes.
+   * @returns its ID
+   */
   async admit(node: TestNode): Promise<number> {
     await this.responses(node);
     const { name, peerAddress, clientAddress } = node;

@@ -13,7 +13,10 @@ export interface EtcdLockOptions {
   readonly signal: AbortSignal;
 }
 
-/** Takes a lock. @throws KVClientError if the call fails, the lease is lost or the signal fires */
+/**
+ * Takes a lock.
+ * @throws KVClientError if the call fails, the lease is lost or the signal fires
+ */
 export async function lockWithEtcd(
   client: KVStoreClient,
   name: string,

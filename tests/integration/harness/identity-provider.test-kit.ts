@@ -109,7 +109,10 @@ function fieldsOf(page: string): URLSearchParams {
   );
 }
 
-/** Signs in by following each redirect and filling in each form. @returns the last page */
+/**
+ * Signs in by following each redirect and filling in each form.
+ * @returns the last page
+ */
 export async function signInAt(start: string, name: string): Promise<string> {
   const cookies = new Map<string, string>();
   let url = start;

@@ -54,7 +54,10 @@ export class MovingShards {
     this.#moves = new ConstantMoves(store, choose, this.#random.fork("targets"));
   }
 
-  /** Stops the moves. Fails if none can finish, or if a node has crashed. @returns their number */
+  /**
+   * Stops the moves. Fails if none can finish, or if a node has crashed.
+   * @returns their number
+   */
   async stop(): Promise<number> {
     const { moves } = this;
     if (moves.finished === 0) await moves.progresses(1);

@@ -136,7 +136,8 @@ export class TestNode {
   }
 
   /**
-   * Starts the node. @param settings additional settings, for this start only
+   * Starts the node.
+   * @param settings additional settings, for this start only
    * @param program the program of another release, for this start only
    */
   start(
@@ -177,7 +178,10 @@ export class TestNode {
     await this.#ended;
   }
 
-  /** Stops the node with SIGTERM. @returns how it exited */
+  /**
+   * Stops the node with SIGTERM.
+   * @returns how it exited
+   */
   async terminate(): Promise<Ended> {
     this.#signal("SIGTERM");
     return await this.#ended;

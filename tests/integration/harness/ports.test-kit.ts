@@ -45,7 +45,10 @@ async function takeBlock(): Promise<number[]> {
   throw new Error(`no block of ${BLOCK_PORTS} free ports from ${PORT_MIN} to ${PORT_MAX}`);
 }
 
-/** Allocates `count` consecutive ports that this process hasn't used. @returns the first */
+/**
+ * Allocates `count` consecutive ports that this process hasn't used.
+ * @returns the first
+ */
 export async function choosePorts(count: number): Promise<number> {
   if (count >= BLOCK_PORTS) throw new RangeError(`${count} ports in a row: < ${BLOCK_PORTS}`);
   if (left.length < count) left = await takeBlock();

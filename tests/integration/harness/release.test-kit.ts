@@ -3,7 +3,8 @@ import { join } from "node:path";
 import { bundleFiles } from "../../../scripts/bundle.ts";
 
 /**
- * Bundles a node from another source tree. @param root the root of that tree
+ * Bundles a node from another source tree.
+ * @param root the root of that tree
  * @returns the bundled program, which starts much faster than its source
  */
 export async function bundleNode(root: string): Promise<string> {

@@ -11,7 +11,10 @@ interface Search {
   readonly rest: readonly Operation[];
 }
 
-/** Checks a history. @param history about eight operations that start from an empty store */
+/**
+ * Checks a history.
+ * @param history about eight operations that start from an empty store
+ */
 export function isLinearizable(history: History): boolean {
   const rest = history.operations.filter(({ outcome }) => outcome.type !== "failed");
   return search(history, { store: new ModelStore(), rest });

@@ -34,7 +34,10 @@ export class Line {
     return Math.max(0, this.#freeAtMs - performance.now());
   }
 
-  /** Queues bytes on the link. @returns the time at which the last of them is sent */
+  /**
+   * Queues bytes on the link.
+   * @returns the time at which the last of them is sent
+   */
   take(bytes: number): number {
     this.takenBytes += bytes;
     this.#freeAtMs = Math.max(this.#freeAtMs, performance.now()) + (bytes * 8) / this.#bitsPerMs;
@@ -67,7 +70,10 @@ export class FaultNetwork implements PeerNetwork {
     return known;
   }
 
-  /** Starts a proxy for the node's peer port `target`. @returns the address for its peers */
+  /**
+   * Starts a proxy for the node's peer port `target`.
+   * @returns the address for its peers
+   */
   async lay(name: string, target: string): Promise<string> {
     const [host = "", port = ""] = target.split(":");
     const server = createServer({ noDelay: true }, (near) => {
@@ -97,7 +103,10 @@ export class FaultNetwork implements PeerNetwork {
     for (const connection of this.#between(from, to)) connection.destroy();
   }
 
-  /** Cuts each connection of a link halfway through its next chunk. @returns their number */
+  /**
+   * Cuts each connection of a link halfway through its next chunk.
+   * @returns their number
+   */
   cutInFrame(from: string, to: string): number {
     const cut = this.#between(from, to);
     for (const connection of cut) connection.cutAtNextBytes();

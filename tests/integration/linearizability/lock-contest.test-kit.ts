@@ -16,7 +16,10 @@ interface Held {
   untilMs: number;
 }
 
-/** Waits for the lock, with any kind of client. @throws KVClientError */
+/**
+ * Waits for the lock, with any kind of client.
+ * @throws KVClientError
+ */
 export type TakeLock = (
   name: string,
   options: { readonly ttlMs: number; readonly signal: AbortSignal },
@@ -83,7 +86,10 @@ export class LockContest {
   }
 }
 
-/** Checks mutual exclusion and fencing tokens. @param held in order of acquisition */
+/**
+ * Checks mutual exclusion and fencing tokens.
+ * @param held in order of acquisition
+ */
 export function findLockFaults(held: readonly Readonly<Held>[]): readonly Violation[] {
   return held.flatMap((one, at): readonly Violation[] => {
     const before = held[at - 1];

@@ -15,7 +15,10 @@ export class ModelStore {
   readonly revision: number;
   readonly #states: readonly State[];
 
-  /** Creates the model. @param states the store's contents at each revision, starting at 0 */
+  /**
+   * Creates the model.
+   * @param states the store's contents at each revision, starting at 0
+   */
   constructor(states: readonly State[] = [new Map()]) {
     this.#states = states;
     this.revision = states.length - 1;

@@ -55,7 +55,10 @@ export class ViolationError extends Error {
   }
 }
 
-/** Runs all rounds. @throws ViolationError, or any other error that aborted the run */
+/**
+ * Runs all rounds.
+ * @throws ViolationError, or any other error that aborted the run
+ */
 export async function runRobustness(options: RunOptions): Promise<Stats> {
   const run = new RobustnessRun(options);
   try {
@@ -223,7 +226,10 @@ class RobustnessRun {
     return this.#site.cluster.nodes.map((node) => this.#site.plainClient(node.clientAddress));
   }
 
-  /** Saves the history and the nodes' logs of a failure. @returns their directory */
+  /**
+   * Saves the history and the nodes' logs of a failure.
+   * @returns their directory
+   */
   #keep(what: string, operations: readonly Operation[], history?: History): string {
     const { seed, site } = this.#options;
     const kind = site.hasPowerLoss ? "disks" : "plain";

@@ -182,7 +182,10 @@ export function failedWrites(operations: readonly Operation[]): readonly Operati
   return operations.filter(({ request, outcome }) => isWrite(request) && outcome.type !== "ok");
 }
 
-/** Lists a prefix and records that as an operation. @param at a revision, or null for the newest */
+/**
+ * Lists a prefix and records that as an operation.
+ * @param at a revision, or null for the newest
+ */
 export async function readState(
   performer: Performer,
   prefix: string,

@@ -102,7 +102,10 @@ export class LocalRun {
     return `http://127.0.0.1:${this.env["BALANCER_PORT"]}`;
   }
 
-  /** Waits for output that matches a pattern. @throws if the launcher exits or time is up */
+  /**
+   * Waits for output that matches a pattern.
+   * @throws if the launcher exits or time is up
+   */
   async shows(pattern: RegExp, from = 0): Promise<RegExpExecArray> {
     const deadlineMs = performance.now() + START_MS;
     for (;;) {

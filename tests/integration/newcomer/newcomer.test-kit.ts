@@ -110,7 +110,10 @@ export class Newcomer {
     return found.match ?? assert.fail(`make run ended without ${pattern}:\n${this.output}`);
   }
 
-  /** Sends Ctrl-C to `make run`. @returns the exit code of make */
+  /**
+   * Sends Ctrl-C to `make run`.
+   * @returns the exit code of make
+   */
   async interrupt(): Promise<number | null> {
     if (this.#make?.pid !== undefined) process.kill(-this.#make.pid, "SIGINT");
     return await this.#ended;

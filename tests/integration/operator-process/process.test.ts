@@ -79,7 +79,10 @@ function takeLease(leases: Leases, holderIdentity: string): void {
   leases.set(LEASE, { metadata, spec: { holderIdentity, leaseDurationSeconds: 3_600 } });
 }
 
-/** Makes the API server serve the CRD. @param version of its schema, or null for no CRD */
+/**
+ * Makes the API server serve the CRD.
+ * @param version of its schema, or null for no CRD
+ */
 function serveCrd(server: ScriptedApiServer, version: number | null): void {
   const annotations = { [SCHEMA_VERSION_ANNOTATION]: String(version) };
   server.serve(

@@ -35,7 +35,10 @@ async function isTaken(client: KVStoreClient, key: string): Promise<boolean> {
   }
 }
 
-/** Puts until one is rejected. @returns how many were accepted */
+/**
+ * Puts until one is rejected.
+ * @returns how many were accepted
+ */
 async function fill(client: KVStoreClient): Promise<number> {
   for (let puts = 0; puts < PUTS_MAX; puts += 1) {
     const key = `fill/${puts}`;

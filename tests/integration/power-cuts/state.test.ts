@@ -34,7 +34,10 @@ class Writer {
     this.#lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
   }
 
-  /** Waits until the writer has applied this many entries. @returns the actual number */
+  /**
+   * Waits until the writer has applied this many entries.
+   * @returns the actual number
+   */
   async reaches(entries: number): Promise<number> {
     for (;;) {
       const { value: line, done } = await this.#lines.next();

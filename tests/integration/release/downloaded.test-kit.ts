@@ -40,7 +40,10 @@ export class DownloadedRelease {
     return this.run(this.commandsOf(title));
   }
 
-  /** Runs shell commands in the directory. @returns their standard output */
+  /**
+   * Runs shell commands in the directory.
+   * @returns their standard output
+   */
   async run(script: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
     const options = { cwd: this.directory, env: { ...this.env, ...env } };
     return (await promisify(execFile)("bash", ["-euc", script], options)).stdout;

@@ -53,7 +53,10 @@ export class CertificateDirectory {
     if (key !== undefined) this.#replace("key.pem", key);
   }
 
-  /** Writes another file to the directory. @returns its path */
+  /**
+   * Writes another file to the directory.
+   * @returns its path
+   */
   add(name: string, text: string): string {
     this.#replace(name, text);
     return this.#path(name);

@@ -50,7 +50,10 @@ function respondIn(from: NodeId, term: number): PeerMessage {
   };
 }
 
-/** Sends a peer message and waits until it's handled. @returns why the node rejected it */
+/**
+ * Sends a peer message and waits until it's handled.
+ * @returns why the node rejected it
+ */
 async function say(t: TestContext, from: NodeId, message: PeerMessage): Promise<readonly string[]> {
   const peer = await port.proved(t, { self: from });
   peer.say(message);

@@ -66,7 +66,10 @@ export class PeerConnection<S extends Socket = TLSSocket> {
     this.#closed = new Promise((resolve) => this.socket.once("close", () => resolve()));
   }
 
-  /** Waits until the node closes the connection. @returns all bytes received */
+  /**
+   * Waits until the node closes the connection.
+   * @returns all bytes received
+   */
   async closed(): Promise<Buffer> {
     await this.#closed;
     return this.received;

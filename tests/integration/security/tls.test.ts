@@ -26,7 +26,10 @@ before(async () => {
 });
 after(() => cluster.destroy());
 
-/** Attempts a TLS handshake with custom options. @returns the error code, or null on success */
+/**
+ * Attempts a TLS handshake with custom options.
+ * @returns the error code, or null on success
+ */
 async function shakeHands(options: ConnectionOptions): Promise<string | null> {
   const socket = open(options);
   try {

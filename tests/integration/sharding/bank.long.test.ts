@@ -84,7 +84,10 @@ async function transfer(client: KVStoreClient): Promise<void> {
   transfers.push({ revision, time: await moment() });
 }
 
-/** Follows all changes from the first. @returns the accounts after each revision */
+/**
+ * Follows all changes from the first.
+ * @returns the accounts after each revision
+ */
 async function follow(client: KVStoreClient): Promise<ReadonlyMap<number, readonly string[]>> {
   const history = new Map<number, readonly string[]>();
   const keys = new Set<string>();

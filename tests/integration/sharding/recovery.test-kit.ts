@@ -33,7 +33,10 @@ export async function salvage(store: ShardedStore, shard: number): Promise<void>
   rmSync(survivor, { recursive: true });
 }
 
-/** Deletes all data of a shard. @returns the ID of its cluster */
+/**
+ * Deletes all data of a shard.
+ * @returns the ID of its cluster
+ */
 export async function lose(store: ShardedStore, shard: number): Promise<string> {
   const { clusterId } = await store.addressOf(shard);
   const node = nodeOf(store, shard);

@@ -87,7 +87,10 @@ export class ApiServer {
     return this.#ask({ method: "PATCH", path: this.pathOf(name), body });
   }
 
-  /** Sends a server-side apply. @param path the object's path with a query, such as `?dryRun=All` */
+  /**
+   * Sends a server-side apply.
+   * @param path the object's path with a query, such as `?dryRun=All`
+   */
   apply(path: string, body: JsonObject): Promise<Response> {
     const managed = `${path}${path.includes("?") ? "&" : "?"}fieldManager=test&force=true`;
     const contentType = "application/apply-patch+yaml";

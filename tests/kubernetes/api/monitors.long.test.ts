@@ -40,7 +40,10 @@ function inputsFor(cluster: KVCluster): DesiredInputs {
   };
 }
 
-/** Runs a server-side apply, as the operator does. @returns the stored object */
+/**
+ * Runs a server-side apply, as the operator does.
+ * @returns the stored object
+ */
 async function apply(object: KubeObject): Promise<KubeObject> {
   const query = `fieldManager=${FIELD_MANAGER}&force=true&fieldValidation=Strict`;
   await server().kube.text(`${pathOf(object)}?${query}`, {

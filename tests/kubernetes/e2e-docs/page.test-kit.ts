@@ -129,7 +129,10 @@ function parseData(text: string, language: string, modifiers: Modifiers): Action
   return language === "yaml" ? { type: "yaml", text } : null;
 }
 
-/** Parses a code block or a marker into an action. @throws SyntaxError if it's malformed */
+/**
+ * Parses a code block or a marker into an action.
+ * @throws SyntaxError if it's malformed
+ */
 function parseAction(token: Token, modifiers: Modifiers): ActionBody | null {
   if (token.type === "prose") {
     allowOnly(modifiers, []);

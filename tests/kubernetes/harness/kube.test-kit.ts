@@ -188,7 +188,10 @@ export class Kube {
     return await this.text(proxied, { signal });
   }
 
-  /** Runs kubectl. @returns its stdout */
+  /**
+   * Runs kubectl.
+   * @returns its stdout
+   */
   async kubectl(args: readonly string[], options: RunOptions = {}): Promise<string> {
     return await mustRun("kubectl", args, options);
   }

@@ -85,7 +85,10 @@ function hasKubeletExited(index: string): boolean {
   return !existsSync(`/proc/${pid}/exe`);
 }
 
-/** Fetches the Go module of the lab's prometheus-operator. @returns the directory of its CRDs */
+/**
+ * Fetches the Go module of the lab's prometheus-operator.
+ * @returns the directory of its CRDs
+ */
 export async function fetchPrometheusDefinitions(): Promise<string> {
   const cwd = join(dirname(LAB_COMMAND), "tools/prometheus-operator");
   const download = ["mod", "download", "-json", PROMETHEUS_OPERATOR];

@@ -47,7 +47,10 @@ export class Reader {
     return reader;
   }
 
-  /** Types lines one after the other into one shell. @returns what was printed */
+  /**
+   * Types lines one after the other into one shell.
+   * @returns what was printed
+   */
   async type(lines: readonly string[]): Promise<string> {
     const script = ["set -eu", "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT"];
     for (const line of lines) {

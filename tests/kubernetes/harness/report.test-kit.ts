@@ -31,7 +31,10 @@ export function measure(writer: Writer, area: string, stats: Measure["stats"]): 
   appendFileSync(measuresFile, `${JSON.stringify(line)}\n`);
 }
 
-/** Saves logs and descriptions of everything in these namespaces. @returns the directory */
+/**
+ * Saves logs and descriptions of everything in these namespaces.
+ * @returns the directory
+ */
 export async function keepLogs(
   kube: Kube,
   area: string,

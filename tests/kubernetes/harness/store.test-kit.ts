@@ -179,7 +179,10 @@ export class Store {
     );
   }
 
-  /** Waits until every pod is recreated and ready. @param before the earlier result of `uids` */
+  /**
+   * Waits until every pod is recreated and ready.
+   * @param before the earlier result of `uids`
+   */
   async areRecreated(before: ReadonlyMap<string, string>): Promise<void> {
     await becomes(
       "every pod was made again",

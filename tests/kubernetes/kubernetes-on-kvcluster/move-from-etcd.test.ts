@@ -65,7 +65,10 @@ function tenuresAfter(kube: Kube, timeMs: number): Promise<readonly object[]> {
   });
 }
 
-/** Kills a process of the lab. @returns its arguments */
+/**
+ * Kills a process of the lab.
+ * @returns its arguments
+ */
 async function kill(name: string): Promise<readonly string[]> {
   const pid = Number(readFileSync(join(labHome(), "run/pid", name), "utf8"));
   const args = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(1, -1);

@@ -20,7 +20,10 @@ export class Watched {
   /** The error that ended the watch, unless `close` ended it. */
   #error: unknown = null;
 
-  /** Starts a Kubernetes watch. @param url includes the resourceVersion at which it starts */
+  /**
+   * Starts a Kubernetes watch.
+   * @param url includes the resourceVersion at which it starts
+   */
   constructor(url: string, headers: Record<string, string> = {}) {
     this.#ended = this.#follow(url, headers).catch((error: unknown) => {
       if (!this.#stop.signal.aborted) this.#error = error;

@@ -68,7 +68,10 @@ export class Archiving {
   #demoteAtUs = Number.POSITIVE_INFINITY;
   #hasFullSchedule = true;
 
-  /** Adds backups to a run. @param hasKeys whether to rotate encryption keys (not with shards) */
+  /**
+   * Adds backups to a run.
+   * @param hasKeys whether to rotate encryption keys (not with shards)
+   */
   constructor(world: Surroundings, truth: () => Truth, hasKeys: boolean) {
     const random = world.random.fork("archive");
     this.#world = { ...world, random };

@@ -44,7 +44,10 @@ export class Bucket {
   readonly #directories: Set<string> | null;
   readonly #untilUs = { outage: 0, slowness: 0, "denied deletes": 0 };
 
-  /** Creates a bucket. @param contents its objects, which other simulated buckets may share */
+  /**
+   * Creates a bucket.
+   * @param contents its objects, which other simulated buckets may share
+   */
   constructor(world: Surroundings, contents: MemoryStore = new MemoryStore()) {
     const { random } = world;
     this.contents = contents;

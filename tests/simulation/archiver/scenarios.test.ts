@@ -48,7 +48,10 @@ class ArchivedCluster implements Archive {
     this.cluster = cluster;
   }
 
-  /** Starts continuous backups on a node. @param tickMs raise it to simulate days faster */
+  /**
+   * Starts continuous backups on a node.
+   * @param tickMs raise it to simulate days faster
+   */
   start(at: number, options: Partial<ArchiverOptions> = {}, tickMs = 100): Archiver {
     const { runtime, ...parts } = this.cluster.partsOf(at);
     const archiver = new Archiver({

@@ -121,7 +121,10 @@ export class Node {
     return raft.role === "leader" && state.appliedTerm === raft.term;
   }
 
-  /** Makes a request in this process. @returns null after an expected error or a crash */
+  /**
+   * Makes a request in this process.
+   * @returns null after an expected error or a crash
+   */
   ask<T>(request: () => Promise<T>): Promise<T | null> {
     const { promise, resolve } = Promise.withResolvers<T | null>();
     if (!this.nodeProcess.isAlive) resolve(null);

@@ -89,7 +89,8 @@ export class Points {
 
   /**
    * Asserts that a restore of the latest point is exact, and that it has every key of every shard's
-   * archive or names that shard. @returns the error that stops such a restore, or null
+   * archive or names that shard.
+   * @returns the error that stops such a restore, or null
    */
   async checkLatest(listed: StoreCatalog): Promise<Error | null> {
     const world = this.#world;

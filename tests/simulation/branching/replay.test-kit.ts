@@ -34,7 +34,10 @@ export class Replay {
     this.#world = world;
   }
 
-  /** Reads the end of a store's logs. @throws ArchiveError */
+  /**
+   * Reads the end of a store's logs.
+   * @throws ArchiveError
+   */
   readEnd(store: StoreCatalog, target: RestoreTarget = { type: "latest" }): Promise<StoreCatalog> {
     const { readEnd, tracer } = this.#world.system.archive;
     const archive = { store: this.#world.contents, cipher: NO_CIPHER };
@@ -42,7 +45,10 @@ export class Replay {
     return readEnd({ archive, target, trace }, store);
   }
 
-  /** Builds the store's state at a restore target. @throws ArchiveError */
+  /**
+   * Builds the store's state at a restore target.
+   * @throws ArchiveError
+   */
   async build(store: StoreCatalog, wanted: RestoreTarget): Promise<BuiltStore> {
     const { pinTarget, readLayout, checkLayout } = this.#world.system.archive;
     const target = pinTarget(store, wanted, true);
@@ -60,7 +66,10 @@ export class Replay {
     return toStore(shards);
   }
 
-  /** Advances one shard's replayed state to a restore target. @throws ArchiveError */
+  /**
+   * Advances one shard's replayed state to a restore target.
+   * @throws ArchiveError
+   */
   async advance(
     shard: number,
     catalog: Catalog,

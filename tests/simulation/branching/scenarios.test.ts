@@ -82,7 +82,10 @@ async function write({ sites }: Stage, site: Site, shard: 0 | 1): Promise<void> 
   await sites.require(site, "a write", () => site.write(PREFIXES[shard]));
 }
 
-/** Checks a restore of the latest point. @returns why it stops, or "" if it has all writes */
+/**
+ * Checks a restore of the latest point.
+ * @returns why it stops, or "" if it has all writes
+ */
 function restoreLatest({ world, sites: { points } }: Stage): Promise<string> {
   return world.pause(async () => {
     const [store = assert.fail()] = await new system.archive.Timelines(world.contents).readAll();

@@ -215,7 +215,10 @@ export class Site implements NodeSite {
     };
   }
 
-  /** Runs a backup action as the API does. @returns null unless all shards' leaders respond */
+  /**
+   * Runs a backup action as the API does.
+   * @returns null unless all shards' leaders respond
+   */
   async execute(action: BackupAction): Promise<BackupStatus | null> {
     const asked = this.#shardNumbers.map(async (shard) => {
       const leader = this.leader(shard);
@@ -250,7 +253,10 @@ export class Site implements NodeSite {
     next(10_000);
   }
 
-  /** Writes a new key under a prefix. @returns whether the store acknowledged the write */
+  /**
+   * Writes a new key under a prefix.
+   * @returns whether the store acknowledged the write
+   */
   async write(prefix: string): Promise<boolean> {
     if (this.#nodes.size === 0) return false;
     const node = this.#random.pick(this.nodes);

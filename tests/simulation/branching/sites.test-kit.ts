@@ -89,7 +89,10 @@ export class Sites {
     });
   }
 
-  /** Takes the next step in splitting a store into two shards. @returns whether that is done */
+  /**
+   * Takes the next step in splitting a store into two shards.
+   * @returns whether that is done
+   */
   async #placeShards(site: Site): Promise<boolean> {
     const [home, other] = [site.leader(0), site.leader(1)];
     const admin = home?.shards?.admin;

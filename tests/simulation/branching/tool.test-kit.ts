@@ -67,7 +67,10 @@ export class Tool {
     });
   }
 
-  /** Recovers a site from a lost quorum. @param survivors one member of each shard of `site` */
+  /**
+   * Recovers a site from a lost quorum.
+   * @param survivors one member of each shard of `site`
+   */
   recover(site: Site, survivors: Origin): Promise<Site | null> {
     const world = this.#world;
     return this.#attempt("a recovery", async () => {

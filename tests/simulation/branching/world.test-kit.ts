@@ -176,7 +176,10 @@ export class World implements Surroundings {
     return new Promise((resolve) => this.queue.schedule(us, resolve));
   }
 
-  /** Waits for a condition in simulated time. @returns false if it doesn't hold in time */
+  /**
+   * Waits for a condition in simulated time.
+   * @returns false if it doesn't hold in time
+   */
   async waitUntil(holds: () => boolean | Promise<boolean>, withinUs: number): Promise<boolean> {
     const endUs = this.queue.nowUs + withinUs;
     while (!(await holds())) {

@@ -20,7 +20,10 @@ export function describeLeaders(machines: readonly Machine[]): string {
     .join(", ");
 }
 
-/** Checks that the leader is unchanged. @throws Violation after an election since `before` */
+/**
+ * Checks that the leader is unchanged.
+ * @throws Violation after an election since `before`
+ */
 export function checkCalm(machines: readonly Machine[], before: string, when: string): void {
   const now = describeLeaders(machines);
   assertProperty(now === before, "a quiet cluster keeps its leader", () => {

@@ -50,7 +50,10 @@ export class LogMirror {
     return index <= this.#durableIndex && this.termAt(index) === term;
   }
 
-  /** Records a log write that the node has issued. @returns how many entries it replaced */
+  /**
+   * Records a log write that the node has issued.
+   * @returns how many entries it replaced
+   */
   write(write: LogWrite, who: string): number {
     const [first] = write.entries;
     const previousTerm = first === undefined ? null : this.termAt(first.index - 1);
@@ -67,7 +70,10 @@ export class LogMirror {
     return replaced;
   }
 
-  /** Records that the oldest pending write is durable. @returns its entries */
+  /**
+   * Records that the oldest pending write is durable.
+   * @returns its entries
+   */
   wrote(): Pick<PendingWrite, "entries" | "previousTerm"> {
     const done = this.#pending.shift();
     if (done === undefined) throw new Error("a write ended that was not under way");

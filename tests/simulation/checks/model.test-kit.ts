@@ -100,7 +100,10 @@ export class Model {
   }
 }
 
-/** Compares records, ignoring the encryption key. @param valuesToo false for keys-only scans */
+/**
+ * Compares records, ignoring the encryption key.
+ * @param valuesToo false for keys-only scans
+ */
 export function sameRecord(
   a: KvRecord | undefined,
   b: KvRecord | undefined,

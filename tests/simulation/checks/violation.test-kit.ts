@@ -9,7 +9,10 @@ export class Violation extends Error {
   }
 }
 
-/** Asserts a property of the simulation. @throws Violation unless `holds` is true */
+/**
+ * Asserts a property of the simulation.
+ * @throws Violation unless `holds` is true
+ */
 export function assertProperty(holds: boolean, what: string, detail: () => string): asserts holds {
   if (!holds) throw new Violation(what, detail());
 }

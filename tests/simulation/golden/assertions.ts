@@ -13,7 +13,10 @@ import {
 
 type Assertion = (cluster: TestCluster, words: readonly string[]) => void;
 
-/** Checks a script line `assert [not] name …`. @throws AssertionError if it doesn't hold */
+/**
+ * Checks a script line `assert [not] name …`.
+ * @throws AssertionError if it doesn't hold
+ */
 export function checkAssertion(cluster: TestCluster, words: readonly string[]): void {
   if (words[0] === "not") {
     const fails = (): void => checkAssertion(cluster, words.slice(1));

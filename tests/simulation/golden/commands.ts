@@ -20,7 +20,10 @@ export class ScriptRunner {
   readonly #lines: string[] = [];
   readonly #cluster = new TestCluster((line) => this.#lines.push(line));
 
-  /** Runs one script command. @throws Error that names it, if it or its assertion fails */
+  /**
+   * Runs one script command.
+   * @throws Error that names it, if it or its assertion fails
+   */
   run(text: string): readonly string[] {
     this.#lines.length = 0;
     const words = text.trim().split(/\s+/);

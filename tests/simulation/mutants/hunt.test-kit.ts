@@ -15,7 +15,10 @@ import { withMutatedCopy } from "./mutated-copy.test-kit.ts";
 /** Time limit for a mutant's tests. A hang doesn't count as detecting the mutant. */
 const TESTS_MS_MAX = 120_000;
 
-/** Runs a mutant's suite. @throws AssertionError unless the expected check detects the mutant */
+/**
+ * Runs a mutant's suite.
+ * @throws AssertionError unless the expected check detects the mutant
+ */
 export function hunt({ edits, caughtBy }: Mutant): Promise<Caught> {
   return caughtBy.suite === "simulation"
     ? withMutatedCopy(edits, caughtBy.scenario.isService ? "tested" : "simulated", (root) =>

@@ -67,12 +67,18 @@ export const ROUGH = {
 const GOLDEN = "tests/simulation/golden/golden.test.ts";
 const PAPER = "node/src/raft/paper.test.ts";
 
-/** Expects a golden script to detect the mutant. @param test its name in golden.test.ts */
+/**
+ * Expects a golden script to detect the mutant.
+ * @param test its name in golden.test.ts
+ */
 export function byGolden(test: string): ByTests {
   return { suite: "golden", files: [GOLDEN], test };
 }
 
-/** Expects a test of a Raft paper rule to detect the mutant. @param test as in paper.test.ts */
+/**
+ * Expects a test of a Raft paper rule to detect the mutant.
+ * @param test as in paper.test.ts
+ */
 export function byPaper(test: string): ByTests {
   return { suite: "paper", files: [PAPER], test };
 }

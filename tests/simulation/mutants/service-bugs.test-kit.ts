@@ -208,7 +208,11 @@ export const serviceBugs: readonly Mutant[] = [
     bug: "a user's removal is acknowledged before the other shards enforce it",
     seenIn: "docs/users.md",
     edits: [
-      { file: "service/users/user-sync.ts", find: "shard !== topology.own", replace: "shard !== topology.own && (this.#copy?.version ?? 0) <= 1" },
+      {
+        file: "service/users/user-sync.ts",
+        find: "shard !== topology.own",
+        replace: "shard !== topology.own && (this.#copy?.version ?? 0) <= 1",
+      },
     ],
     caughtBy: by("removed", { isSharded: true }),
   },

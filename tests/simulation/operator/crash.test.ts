@@ -33,7 +33,10 @@ for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
   });
 }
 
-/** Destroys two volumes with a limit of one replacement a day. @returns the operator's writes */
+/**
+ * Destroys two volumes with a limit of one replacement a day.
+ * @returns the operator's writes
+ */
 async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
   const repair = { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
   const stage = await install({ repair }, { kill });

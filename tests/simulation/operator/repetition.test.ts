@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { conditionOf, install, type Stage } from "./scenario.test-kit.ts";
 
-/** Lets every join fail after its learner was added. @returns a function that ends the fault */
+/**
+ * Lets every join fail after its learner was added.
+ * @returns a function that ends the fault
+ */
 function loseJoins({ world: { nodes, store } }: Stage): () => void {
   const execute = nodes.execute.bind(nodes);
   nodes.execute = (action) => {
@@ -16,7 +19,10 @@ function loseJoins({ world: { nodes, store } }: Stage): () => void {
   };
 }
 
-/** Reconciles every half minute. @returns the distinct values of Stalled, in order */
+/**
+ * Reconciles every half minute.
+ * @returns the distinct values of Stalled, in order
+ */
 async function watchStalled(stage: Stage, minutes: number): Promise<readonly string[]> {
   const seen: string[] = [];
   for (let pass = 0; pass < 2 * minutes; pass += 1) {

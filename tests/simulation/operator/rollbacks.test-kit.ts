@@ -28,7 +28,10 @@ export class RollbackStage extends ShardedStage {
     return writes;
   }
 
-  /** Runs until the store is Ready with its current spec. @returns that moment */
+  /**
+   * Runs until the store is Ready with its current spec.
+   * @returns that moment
+   */
   async ready(): Promise<number> {
     await this.until(
       (writes) => writes === 0 && condition(this.parent, "Ready").startsWith("True"),
@@ -166,7 +169,10 @@ async function step(
   }
 }
 
-/** Runs one seed. @throws Error whose cause is the violation */
+/**
+ * Runs one seed.
+ * @throws Error whose cause is the violation
+ */
 export async function walk(seed: number, options: Options = {}): Promise<void> {
   const stage = new RollbackStage(seed, {
     ...options,

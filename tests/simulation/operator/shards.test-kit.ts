@@ -69,7 +69,10 @@ export class ShardedStage {
     this.parent.create({ ...spec, bootstrap: { restore } });
   }
 
-  /** Reconciles one KVCluster once. @returns the number of writes */
+  /**
+   * Reconciles one KVCluster once.
+   * @returns the number of writes
+   */
   async pass(shard: World): Promise<number> {
     const kill = this.isErratic ? randomKill(shard.random) : null;
     const running = kill === null ? this.#processes.get(shard) : undefined;
@@ -84,7 +87,10 @@ export class ShardedStage {
     return process.writes.length - before;
   }
 
-  /** Reconciles each KVCluster once, and advances time. @returns the number of writes */
+  /**
+   * Reconciles each KVCluster once, and advances time.
+   * @returns the number of writes
+   */
   async round(): Promise<number> {
     let writes = 0;
     for (const shard of this.world.shards) {

@@ -233,7 +233,10 @@ export class Oracle {
     });
   }
 
-  /** Checks a response's revision. @param floor the store's revision when the request began */
+  /**
+   * Checks a response's revision.
+   * @param floor the store's revision when the request began
+   */
   checkHeader(floor: number, revision: number): void {
     assertProperty(floor <= revision && revision <= this.revision, PROPERTIES.header, () => {
       return `a request between ${floor} and ${this.revision} got ${revision}`;
@@ -276,7 +279,10 @@ export class Oracle {
     });
   }
 
-  /** Checks a watch. @param events all that it received for the revisions in [from, to) */
+  /**
+   * Checks a watch.
+   * @param events all that it received for the revisions in [from, to)
+   */
   checkEvents(
     interval: Interval,
     [from, to]: readonly [number, number],

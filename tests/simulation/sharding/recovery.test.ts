@@ -42,7 +42,10 @@ class Shard extends ShardMachine {
     this.values.set(key, value);
   }
 
-  /** Applies a command, which a survivor may then have too. @returns its result */
+  /**
+   * Applies a command, which a survivor may then have too.
+   * @returns its result
+   */
   commit(command: Command): CommandResult {
     const [garbage] = this.state.garbage;
     const result = this.append(command);
@@ -85,7 +88,10 @@ class Store {
     );
   }
 
-  /** Proposes a step as a shard's leader does. @returns whether it has succeeded */
+  /**
+   * Proposes a step as a shard's leader does.
+   * @returns whether it has succeeded
+   */
   propose(shard: Shard, step: ShardStep): boolean {
     const command = { type: "shard", step } as const;
     if (shard.state.shard === 0 || !needsStamp(command))
@@ -100,7 +106,10 @@ class Store {
       if (!this.lost.includes(number)) this.#reserve(this.at(number));
   }
 
-  /** Takes a revision, and applies the decisions before it. @returns null without shard 0 */
+  /**
+   * Takes a revision, and applies the decisions before it.
+   * @returns null without shard 0
+   */
   #reserve(shard: Shard): Stamp | null {
     if (this.lost.includes(0)) return null;
     const { term, revision: applied, state } = shard;
@@ -186,7 +195,10 @@ function plan(shards: readonly Shard[]): RecoveryPlan {
   return planRecovery(candidates, Math.max(...shards.map(({ revision }) => revision)) + 1);
 }
 
-/** Recovers lost shards with interleaved callers. @returns the key ranges that lost keys */
+/**
+ * Recovers lost shards with interleaved callers.
+ * @returns the key ranges that lost keys
+ */
 function recover(store: Store, shards: readonly Shard[], random: Random): readonly Interval[] {
   const incomplete: Interval[] = [];
   const callers: RecoveryPlan["steps"][number][][] = [[], []];

@@ -104,7 +104,10 @@ export class Workload {
     return this.send("probe", request, [node]);
   }
 
-  /** Sends a request to one of `nodes`. @returns false after an expected error or a crash */
+  /**
+   * Sends a request to one of `nodes`.
+   * @returns false after an expected error or a crash
+   */
   async send(
     name: string,
     request: Request,

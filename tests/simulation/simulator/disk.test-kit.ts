@@ -166,7 +166,10 @@ export class Disk {
     this.#disk.files.misdirectNextWrite(this.#setup.random.integer(1, 8) * 512);
   }
 
-  /** Corrupts a row of the state database. @returns false if the database is still empty */
+  /**
+   * Corrupts a row of the state database.
+   * @returns false if the database is still empty
+   */
   corruptState(): boolean {
     const row = this.#disk.corruptState();
     if (row === null) return false;

@@ -99,7 +99,10 @@ export class Nemesis {
     this.#options.coverage.count(`fault ${fault}`);
   }
 
-  /** Injects one fault. @returns whether it had any effect */
+  /**
+   * Injects one fault.
+   * @returns whether it had any effect
+   */
   #execute(fault: FaultName, machine: Machine, up: readonly Machine[]): boolean {
     switch (fault) {
       case "crash":

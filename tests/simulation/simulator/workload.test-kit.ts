@@ -80,7 +80,10 @@ class RepeatedWrites {
     });
   }
 
-  /** Proposes the write once. @returns whether its outcome is now known */
+  /**
+   * Proposes the write once.
+   * @returns whether its outcome is now known
+   */
   async #propose({ replica }: NodeProcess, { command, asked }: RepeatedWrite): Promise<boolean> {
     if (replica === null) return false;
     try {

@@ -81,7 +81,10 @@ export class ControlPlane implements AsyncDisposable {
     }
   }
 
-  /** Starts the steady load. @param phase from 0 to 1, so that tenants don't write in step */
+  /**
+   * Starts the steady load.
+   * @param phase from 0 to 1, so that tenants don't write in step
+   */
   startLoad(phase: number): void {
     this.#isLoaded = true;
     const every = (periodMs: number, task: (round: number) => Promise<unknown>): void => {
@@ -100,7 +103,10 @@ export class ControlPlane implements AsyncDisposable {
     await Promise.all(this.#tasks);
   }
 
-  /** Rewrites ConfigMaps as fast as it can, until `stop` aborts. @returns the successful writes */
+  /**
+   * Rewrites ConfigMaps as fast as it can, until `stop` aborts.
+   * @returns the successful writes
+   */
   async flood(stop: AbortSignal): Promise<number> {
     let writes = 0;
     const write = async (_: unknown, writer: number): Promise<void> => {
@@ -164,7 +170,10 @@ export class ControlPlane implements AsyncDisposable {
     await this.#send("DELETE", path);
   }
 
-  /** Sends a request of the steady load, and records its result. @returns whether it succeeded */
+  /**
+   * Sends a request of the steady load, and records its result.
+   * @returns whether it succeeded
+   */
   async #send(method: string, path: string, object?: object): Promise<boolean> {
     const startedMs = performance.now();
     let failure: string | null = null;

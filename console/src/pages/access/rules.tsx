@@ -125,7 +125,10 @@ function KeyRow({ one }: { one: KeyInForce }): JSX.Element {
   );
 }
 
-/** Lists token signing keys. @param isFiltered true if only the trusted keys are listed */
+/**
+ * Lists token signing keys.
+ * @param isFiltered true if only the trusted keys are listed
+ */
 export function Keys({ keys, isFiltered }: KeysProps): JSX.Element | null {
   return keys.length === 0 ? null : (
     <section class="rules">

@@ -44,7 +44,10 @@ function decode(value: string | undefined): string {
   return new TextDecoder().decode(bytes);
 }
 
-/** Returns a lock's holder and waiters. @param items the keys of its queue, in any order */
+/**
+ * Returns a lock's holder and waiters.
+ * @param items the keys of its queue, in any order
+ */
 export function lockQueueOf(
   name: string,
   items: readonly ListItem[],

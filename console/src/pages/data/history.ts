@@ -36,7 +36,10 @@ async function readBefore(
   }
 }
 
-/** Loads a key's versions. @param latest the newest version, where loading begins */
+/**
+ * Loads a key's versions.
+ * @param latest the newest version, where loading begins
+ */
 export function useHistory(key: ByteString, latest: StoredValue): History {
   const [history, setHistory] = useState<History>({ versions: [latest], end: null });
   useEffect(() => {

@@ -60,7 +60,10 @@ function toOperation(line: string): BatchOperation | null {
   return { type, ...toJsonKey(name), value: btoa(bytes) };
 }
 
-/** Decodes a file. @throws Error for invalid UTF-8, which would make distinct keys collide */
+/**
+ * Decodes a file.
+ * @throws Error for invalid UTF-8, which would make distinct keys collide
+ */
 export function decodeFile(bytes: ArrayBuffer): string {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
@@ -69,7 +72,10 @@ export function decodeFile(bytes: ArrayBuffer): string {
   }
 }
 
-/** Parses JSON lines into operations. @throws Error that names the first invalid line */
+/**
+ * Parses JSON lines into operations.
+ * @throws Error that names the first invalid line
+ */
 export function parseLines(text: string): readonly BatchOperation[] {
   return text.split("\n").flatMap((line, at) => {
     if (line.trim() === "") return [];

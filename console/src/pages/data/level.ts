@@ -145,7 +145,10 @@ export class Level {
   }
 }
 
-/** Loads and watches a directory while the component is mounted. @param options null for none */
+/**
+ * Loads and watches a directory while the component is mounted.
+ * @param options null for none
+ */
 export function useLevel(options: LevelOptions | null, round = 0): Level | null {
   const { begin = null, at = null } = options ?? {};
   const level = useMemo(

@@ -8,7 +8,10 @@ export function linkTo(view: BrowserView): string {
   return urlOf("data", queryOf(view));
 }
 
-/** Opens a view. @param options `replace` adds no entry to the browser's history */
+/**
+ * Opens a view.
+ * @param options `replace` adds no entry to the browser's history
+ */
 export function goTo(view: BrowserView, options: { readonly replace?: boolean } = {}): void {
   navigate(linkTo(view), options);
 }

@@ -5,7 +5,10 @@ import { type ByteString, inQuery } from "./byte-string.ts";
 
 const PAGE_ROWS = 1_000;
 
-/** Yields the pages of a prefix. @param at the revision, or null for the current one */
+/**
+ * Yields the pages of a prefix.
+ * @param at the revision, or null for the current one
+ */
 export async function* listAll(prefix: ByteString, at: number | null): AsyncGenerator<ListItem> {
   let rest = at === null ? "" : `&revision=${at}`;
   for (;;) {

@@ -17,7 +17,10 @@ function isAbsent(error: unknown): boolean {
   return error instanceof KVClientError && error.code === "KEY_NOT_FOUND";
 }
 
-/** Reads a key, or returns null if it doesn't exist at the revision. @throws KVClientError */
+/**
+ * Reads a key, or returns null if it doesn't exist at the revision.
+ * @throws KVClientError
+ */
 export async function readKey(
   key: ByteString,
   at: number | null,
@@ -57,7 +60,8 @@ function condition(replaced: StoredValue | null): Readonly<Record<string, string
 /**
  * Writes a key only if it hasn't changed since it was read.
  * @param replaced the version that was read, or null if the key must not exist
- * @returns false if the key has changed, so nothing was written. @throws KVClientError
+ * @returns false if the key has changed, so nothing was written.
+ * @throws KVClientError
  */
 export async function writeKey(
   key: ByteString,

@@ -48,7 +48,10 @@ function write(name: string, bytes: ByteString | null): Record<string, string> {
   return text === null ? { [`${name}Base64`]: btoa(bytes) } : { [name]: text };
 }
 
-/** Parses a view from a URL. @param entrance the directory to show if the URL names none */
+/**
+ * Parses a view from a URL.
+ * @param entrance the directory to show if the URL names none
+ */
 export function readView(query: URLSearchParams, entrance: ByteString): BrowserView {
   const key = read(query, "key");
   const at = Number(query.get("at") ?? Number.NaN);

@@ -8,7 +8,10 @@ const client = {
   ...{ requests: 1, watches: 2, leases: 0, requestsServed: 100, bytesServed: 0, rejected: 3 },
 };
 
-/** Builds a security response. @param second the time on the members' clocks */
+/**
+ * Builds a security response.
+ * @param second the time on the members' clocks
+ */
 function responseAt(
   second: number,
   ...members: readonly (readonly Partial<LimitedClient>[])[]

@@ -12,7 +12,10 @@ function isOpen(end: Uint8Array): boolean {
   return end.length === 1 && end[0] === 0;
 }
 
-/** Converts etcd's key and range end to a key range. @throws GrpcError for an empty key */
+/**
+ * Converts etcd's key and range end to a key range.
+ * @throws GrpcError for an empty key
+ */
 export function toRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   if (key.length === 0) throw etcdError(etcdErrors.emptyKey);
   if (rangeEnd.length === 0) return { start: key, end: null };
@@ -38,7 +41,10 @@ export function toInt64(value: bigint): bigint {
   return BigInt.asIntN(64, value);
 }
 
-/** Converts a key to etcd's `KeyValue`. @throws ApiError VALUE_UNREADABLE */
+/**
+ * Converts a key to etcd's `KeyValue`.
+ * @throws ApiError VALUE_UNREADABLE
+ */
 export function toKeyValue({ key, metadata, value }: KeyOfRange, keysOnly = false): KeyValue {
   return {
     key,
@@ -60,7 +66,10 @@ export function toClusterId(id: string): bigint {
   return lastCluster.number;
 }
 
-/** Builds a header. @param atLeast a write's revision, which this node may not have yet */
+/**
+ * Builds a header.
+ * @param atLeast a write's revision, which this node may not have yet
+ */
 export function toHeader(
   {
     clusterId,

@@ -53,7 +53,10 @@ function grant(etcd: TestEtcd) {
   );
 }
 
-/** Writes a key with a lease. @returns the revision of the write */
+/**
+ * Writes a key with a lease.
+ * @returns the revision of the write
+ */
 async function put(etcd: TestEtcd, key: string, lease: bigint): Promise<bigint> {
   const call = etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]);
   const { header } = await etcd.ask(call, putOf(key, "", { lease }));

@@ -145,7 +145,10 @@ class LateRenewals {
     return this.#failed.promise;
   }
 
-  /** Notes a request. @returns false if the response to an earlier one will serve it, too */
+  /**
+   * Notes a request.
+   * @returns false if the response to an earlier one will serve it, too
+   */
   admit(id: bigint): boolean {
     this.#firstId ??= id;
     this.#hasSeveral ||= id !== this.#firstId;

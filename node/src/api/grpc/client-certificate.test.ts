@@ -30,7 +30,10 @@ interface CaCerts {
   readonly identityCa?: string;
 }
 
-/** Makes a call with a certificate and without a token. @returns whether it succeeded */
+/**
+ * Makes a call with a certificate and without a token.
+ * @returns whether it succeeded
+ */
 async function isServed(client: CertificatePair, caCerts: CaCerts): Promise<boolean> {
   await using api = await makeApi();
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = api.setup;

@@ -32,7 +32,10 @@ export abstract class DelimitedReader {
   /** Size of the next message with its prefix, or 0 until that is known. */
   #wanted = 0;
 
-  /** Creates a message reader. @param prefixBytes the size of each message's length prefix */
+  /**
+   * Creates a message reader.
+   * @param prefixBytes the size of each message's length prefix
+   */
   constructor(prefixBytes: number) {
     this.#prefixBytes = prefixBytes;
   }
@@ -60,7 +63,10 @@ export abstract class DelimitedReader {
     this.#bytes = bytes;
   }
 
-  /** Returns the next message, or null until it's complete. @throws GrpcError */
+  /**
+   * Returns the next message, or null until it's complete.
+   * @throws GrpcError
+   */
   take(): Buffer | null {
     this.#wanted ||= this.measure(this.#buffer, this.#bytes);
     if (this.#wanted === 0 || this.#bytes < this.#wanted) return null;
@@ -104,7 +110,10 @@ export class MessageReader extends DelimitedReader {
     this.#encoding = encoding;
   }
 
-  /** Decompresses a message. @throws GrpcError if the message is damaged or too large */
+  /**
+   * Decompresses a message.
+   * @throws GrpcError if the message is damaged or too large
+   */
   decompress(message: Uint8Array): Uint8Array {
     try {
       // Copy the result, because a short one is a view of zlib's whole buffer.

@@ -236,7 +236,11 @@ export class Exchange implements CallSource {
     response.end(pieces.at(-1) ?? "");
   }
 
-  /** Reserves memory for a body. @returns its Content-Length header @throws ApiError OVERLOADED */
+  /**
+   * Reserves memory for a body.
+   * @returns its Content-Length header
+   * @throws ApiError OVERLOADED
+   */
   #hold(length: number, status: number): readonly string[] {
     // Reserve memory only for successful responses. Errors are short, and must always be sendable.
     if (status < 400) this.#options.responses.hold(this, this.#response, length);

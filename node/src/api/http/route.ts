@@ -82,7 +82,10 @@ export interface RouteOptions<Query extends TProperties, Body>
     /** The response schemas by status. Every route can also respond with a problem document. */
     readonly response: Readonly<Record<number, TSchema>>;
   };
-  /** Serves a request. It rejects bad input before any change. @throws ApiError, ReplicaError */
+  /**
+   * Serves a request. It rejects bad input before any change.
+   * @throws ApiError, ReplicaError
+   */
   readonly handler: (call: Call<QueryOf<NoInfer<Query>>, NoInfer<Body>>) => Promise<Response>;
 }
 
@@ -106,7 +109,10 @@ export interface Route extends BodyRules, MethodRules {
   };
   /** The declared headers, in lower case. */
   readonly headerNames: readonly string[];
-  /** Validates headers on the fast path. @throws ApiError INVALID_HEADER */
+  /**
+   * Validates headers on the fast path.
+   * @throws ApiError INVALID_HEADER
+   */
   readonly checkHeaders: (headers: Fields) => void;
   handler(call: Call<object>): Promise<Response>;
   /** Handles the request locally instead of forwarding it to another shard. Set by `shardRoute`. */

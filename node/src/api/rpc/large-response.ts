@@ -28,7 +28,10 @@ function lengthOf(encoded: Encoded): number {
   return encoded.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** Encodes a message as a field of another message. @param field the field's number, below 16 */
+/**
+ * Encodes a message as a field of another message.
+ * @param field the field's number, below 16
+ */
 export function embed<Part extends Encoded[number]>(
   field: number,
   message: readonly Part[],
@@ -53,7 +56,10 @@ export class LargeResponse {
     this.#call = call;
   }
 
-  /** Encodes a list, and buffers the bytes if memory allows. @throws ApiError RANGE_TOO_LARGE */
+  /**
+   * Encodes a list, and buffers the bytes if memory allows.
+   * @throws ApiError RANGE_TOO_LARGE
+   */
   async list(encode: Encode): Promise<Encoded> {
     const earlierBytes = this.#keptBytes;
     let kept: Uint8Array[] | null = [];
@@ -76,7 +82,10 @@ export class LargeResponse {
     return [{ length, encode }];
   }
 
-  /** Reserves the memory for sending the message. @throws ApiError OVERLOADED */
+  /**
+   * Reserves the memory for sending the message.
+   * @throws ApiError OVERLOADED
+   */
   finish(message: Encoded): this {
     this.#message = message;
     this.#keep(lengthOf(message.filter(isBytes)) + this.#pieceBytesMax);

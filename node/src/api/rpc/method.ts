@@ -111,7 +111,10 @@ export type Methods = Readonly<Record<string, Method>>;
  */
 const PARTS_MAX = { values: 80_001, keys: 64, credentials: 64 } as const;
 
-/** Decodes a request message. @throws GrpcError if the bytes are invalid */
+/**
+ * Decodes a request message.
+ * @throws GrpcError if the bytes are invalid
+ */
 function decode<T>(codec: Message<T>, bytes: Uint8Array, { holds }: Declaration): T {
   try {
     return codec.decode(bytes, PARTS_MAX[holds]);
@@ -121,7 +124,10 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array, { holds }: Declaration)
   }
 }
 
-/** Rechecks a call's credentials, and returns its context for one request. @throws ApiError */
+/**
+ * Rechecks a call's credentials, and returns its context for one request.
+ * @throws ApiError
+ */
 export function contextOf(call: Call, timeoutMs: number = call.timeoutMs): Context {
   const { admitted, timeoutStart } = call;
   if (timeoutStart === "step") return admitted.context(timeoutMs);
@@ -134,7 +140,10 @@ export function contextOf(call: Call, timeoutMs: number = call.timeoutMs): Conte
 /** Size up to which a response reserves no memory. The limit on calls bounds such responses. */
 export const SMALL_RESPONSE_BYTES = 8_192;
 
-/** Reserves a response's memory until it's read. @throws ApiError if the budget is exhausted */
+/**
+ * Reserves a response's memory until it's read.
+ * @throws ApiError if the budget is exhausted
+ */
 function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): void {
   if (length <= SMALL_RESPONSE_BYTES) return;
   try {
@@ -210,7 +219,10 @@ export function streaming<Request, Response>(
   };
 }
 
-/** Sends a stream's next response. @throws ApiError if memory or permission is lacking */
+/**
+ * Sends a stream's next response.
+ * @throws ApiError if memory or permission is lacking
+ */
 async function sendNext(message: Uint8Array, { admitted, client }: Call): Promise<void> {
   const heldBytes = message.length > SMALL_RESPONSE_BYTES ? message.length : 0;
   if (heldBytes > 0) admitted.holdResponse(heldBytes);

@@ -169,7 +169,10 @@ function fromApi(error: ApiError): GrpcError {
   return row === undefined ? withOwnText(error) : etcdError(row);
 }
 
-/** Converts an error to gRPC. @param mutates if true, unexpected errors mean "outcome unknown" */
+/**
+ * Converts an error to gRPC.
+ * @param mutates if true, unexpected errors mean "outcome unknown"
+ */
 export function toGrpcError(error: unknown, mutates: boolean): GrpcError {
   return error instanceof GrpcError ? error : fromApi(toApiError(error, mutates));
 }

@@ -39,7 +39,10 @@ async function* prefetch<T extends Sized>(
   yield* queue;
 }
 
-/** Yields a full backup's snapshot chunks, each valid until the next. @throws ArchiveError */
+/**
+ * Yields a full backup's snapshot chunks, each valid until the next.
+ * @throws ArchiveError
+ */
 export async function* readFull(
   archive: Archive,
   directory: string,

@@ -41,7 +41,11 @@ export interface LayoutRequest {
   ): Promise<Pick<StateSummary, "revision" | "settings">>;
 }
 
-/** Derives a restore's layout. @returns the shards by number @throws ArchiveError */
+/**
+ * Derives a restore's layout.
+ * @returns the shards by number
+ * @throws ArchiveError
+ */
 export async function readLayout(asked: LayoutRequest): Promise<readonly RestoredShard[]> {
   const { archive, store } = asked;
   const target = await commonTarget(asked);

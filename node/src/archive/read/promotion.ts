@@ -102,7 +102,10 @@ function cannotFence(why: string): ArchiveError {
   return new ArchiveError("FENCE_FAILED", message);
 }
 
-/** Decrypts a shard's last log segment, to prove that its key is known. @throws ArchiveError */
+/**
+ * Decrypts a shard's last log segment, to prove that its key is known.
+ * @throws ArchiveError
+ */
 export async function openLastSegment(archive: Archive, catalog: Catalog): Promise<void> {
   const { directory, ranges } = catalog;
   const last = ranges.at(-1)?.last ?? 0;

@@ -104,7 +104,10 @@ export class Timelines {
   }
 }
 
-/** Summarizes one backup history (timeline). @param all every history in the archive */
+/**
+ * Summarizes one backup history (timeline).
+ * @param all every history in the archive
+ */
 export function summarize(store: StoreCatalog, all: readonly StoreCatalog[]): TimelineSummary {
   const { id, name, namespace, origin, parent, parentRevision, beganAtMs, shards, home } = store;
   const fullBackups = shards.flatMap(({ fulls }, shard) =>

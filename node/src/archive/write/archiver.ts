@@ -91,7 +91,10 @@ export class Archiver {
     };
   }
 
-  /** Runs an action. All are idempotent. @throws ReplicaError NO_LEADER if not the leader */
+  /**
+   * Runs an action. All are idempotent.
+   * @throws ReplicaError NO_LEADER if not the leader
+   */
   async execute(action: BackupAction, deadline: Deadline): Promise<ShardReport> {
     const { replica } = this.#setup;
     if (action === "demote")

@@ -43,7 +43,10 @@ export class Inventory {
   /** The restorable periods of shards that have left the store, by directory. */
   #formerShards = new Map<string, readonly RestorablePeriod[]>();
 
-  /** Creates an empty cache of what a shard's backup archive holds. @param isHome if shard 0 */
+  /**
+   * Creates an empty cache of what a shard's backup archive holds.
+   * @param isHome if shard 0
+   */
   constructor(store: ObjectStore, directory: string, isHome: boolean) {
     this.#store = store;
     this.#isHome = isHome;
@@ -57,7 +60,10 @@ export class Inventory {
     this.#recent = union(this.#recent, { ...NOTHING, ...uploaded });
   }
 
-  /** Records an uploaded sharding state. @returns whether the list of shards has changed */
+  /**
+   * Records an uploaded sharding state.
+   * @returns whether the list of shards has changed
+   */
   addSample(sample: StateSample): boolean {
     const before = this.#samples.at(-1) ?? this.catalog?.samples.at(-1);
     const differs = before?.shards.join() !== sample.shards.join();

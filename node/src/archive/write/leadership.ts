@@ -147,7 +147,10 @@ export class Leadership {
     await Promise.race([this.#log.flush().catch(tolerate), sleep(runtime, leftMs)]);
   }
 
-  /** Starts the backup tasks that are due. @param isHolding whether client writes must wait */
+  /**
+   * Starts the backup tasks that are due.
+   * @param isHolding whether client writes must wait
+   */
   tick(archive: ArchiveState, isHolding: boolean): void {
     const { options, storage, runtime, replica } = this.#setup;
     const { log, full, list, checkpoint } = this.#tasks;

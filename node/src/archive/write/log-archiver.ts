@@ -100,7 +100,10 @@ export class LogArchiver {
     return Math.max(1, Math.floor(nowMs - this.#pendingSinceMs));
   }
 
-  /** Uploads all entries applied so far. Calls run one at a time. @throws ArchiveError */
+  /**
+   * Uploads all entries applied so far. Calls run one at a time.
+   * @throws ArchiveError
+   */
   flush(): Promise<void> {
     const run = (): Promise<void> => this.#flush();
     const done = this.#queue.then(run, run);

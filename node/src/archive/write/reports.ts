@@ -27,7 +27,10 @@ export function confirmedIn(reports: readonly ShardReport[]): readonly string[] 
   return reports.flatMap(({ isConfirmed, directory }) => (isConfirmed ? directory : []));
 }
 
-/** Combines all shards' backup reports. @param others the reports of shards 1, 2 and so on */
+/**
+ * Combines all shards' backup reports.
+ * @param others the reports of shards 1, 2 and so on
+ */
 export function combineReports(home: ShardReport, others: readonly ShardReport[]): BackupStatus {
   // Find shards that the backups still list as part of the store, but that sent no status report.
   const unknown = Object.entries(home.memberships).filter(

@@ -71,7 +71,8 @@ export interface ArchiverSetup {
   readonly shard: number;
   /**
    * Sends a backup request to shard 0's leader. Absent, or resolves to null, if this node is in
-   * shard 0 or in an unsharded store. @throws ReplicaError
+   * shard 0 or in an unsharded store.
+   * @throws ReplicaError
    */
   askHome?(
     action: "timeline" | "branch",

@@ -226,7 +226,10 @@ export class Tenure {
     log.warn({ timeline: id, parent: this.#timeline }, `began a new timeline, because ${reason}`);
   }
 
-  /** The replicated backup state. @throws ArchiveError if another backup history has begun */
+  /**
+   * The replicated backup state.
+   * @throws ArchiveError if another backup history has begun
+   */
   get #archive(): ArchiveState {
     const { archive } = this.#setup.replica.status().state.settings;
     if (archive?.timeline.id === this.#timeline) return archive;

@@ -43,7 +43,10 @@ export class UnverifiedShards {
     return limitsOf([...this.#listed(), ...this.#written.values()]);
   }
 
-  /** Limits directories to the last revision that no copy can have given out. @throws ArchiveError */
+  /**
+   * Limits directories to the last revision that no copy can have given out.
+   * @throws ArchiveError
+   */
   async add(directories: readonly string[]): Promise<void> {
     const { destination, uploader } = this.#setup;
     const added = directories.filter((one) => !(one in limitsOf(this.#listed())));
@@ -55,7 +58,10 @@ export class UnverifiedShards {
     for (const directory of added) await this.#mark("unverified", directory, revision);
   }
 
-  /** Lifts the limits of directories, if they have any. @throws ArchiveError */
+  /**
+   * Lifts the limits of directories, if they have any.
+   * @throws ArchiveError
+   */
   async remove(directories: readonly string[]): Promise<void> {
     for (const directory of directories)
       if (directory in this.limits) await this.#mark("verified", directory, 0);

@@ -23,7 +23,10 @@ export class Uploader {
     this.#prepared = null;
   }
 
-  /** Encrypts and uploads an object. @throws ArchiveError */
+  /**
+   * Encrypts and uploads an object.
+   * @throws ArchiveError
+   */
   async put(path: string, plain: Uint8Array): Promise<void> {
     const { destination } = this.#setup;
     // Encrypt first, so that the next step backs up the encryption key that was actually used.
@@ -32,7 +35,10 @@ export class Uploader {
     await destination.store.put(path, sealed);
   }
 
-  /** Uploads the timeline's record and the encryption keys if needed. @throws ArchiveError */
+  /**
+   * Uploads the timeline's record and the encryption keys if needed.
+   * @throws ArchiveError
+   */
   async prepare(): Promise<void> {
     const names = this.#setup.destination
       .recoverableKeys()

@@ -97,7 +97,10 @@ async function endLine(file: FileHandle, { unsealed }: End): Promise<void> {
   else await file.appendFile("\n");
 }
 
-/** Reads the end of an audit file. @throws AuditFileError if it's another kind of file */
+/**
+ * Reads the end of an audit file.
+ * @throws AuditFileError if it's another kind of file
+ */
 async function readEnd(file: FileHandle, path: string): Promise<End> {
   const { size } = await file.stat();
   if (size === 0) return noEnd;
@@ -184,7 +187,10 @@ export class AuditFile implements AuditOutput {
     this.missing = about.missing;
   }
 
-  /** Opens or creates the audit file. @throws AuditFileError */
+  /**
+   * Opens or creates the audit file.
+   * @throws AuditFileError
+   */
   static async open(options: AuditFileOptions): Promise<AuditFile> {
     const { path } = options;
     const files: FileHandle[] = [];

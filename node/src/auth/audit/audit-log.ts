@@ -190,7 +190,10 @@ export class AuditLog implements Audit {
     return { record: (entry) => this.record(actor, entry), release: () => undefined };
   }
 
-  /** Queues an entry. @throws ApiError OVERLOADED in `block` mode, if it must fit and doesn't */
+  /**
+   * Queues an entry.
+   * @throws ApiError OVERLOADED in `block` mode, if it must fit and doesn't
+   */
   #addComplete(
     queue: Queue,
     actor: Actor,

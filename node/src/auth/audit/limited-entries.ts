@@ -150,7 +150,10 @@ export class LimitedEntries {
     }, COUNT_TICK_MS).unref();
   }
 
-  /** Writes one audit line. @returns the size of the line */
+  /**
+   * Writes one audit line.
+   * @returns the size of the line
+   */
   #write({ client, address, action, outcome }: Group, about: object): number {
     const time = new Date(this.#options.nowMs()).toISOString();
     const fields = { time, ...JSON.parse(client), address, action, ...about, outcome };

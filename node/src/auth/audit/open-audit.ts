@@ -27,7 +27,10 @@ function stdoutOutputs(write: WriteStdout): Outputs {
   return { output, overflows: new Map() };
 }
 
-/** Opens the audit file, and overflow files for reads or rejections. @throws AuditFileError */
+/**
+ * Opens the audit file, and overflow files for reads or rejections.
+ * @throws AuditFileError
+ */
 export async function openAuditFiles(
   options: AuditFileOptions,
   extras: readonly AuditExtra[],
@@ -55,7 +58,11 @@ interface AuditPorts
   readonly writeStdout: WriteStdout;
 }
 
-/** Opens the audit log. @returns null if none is configured @throws AuditFileError */
+/**
+ * Opens the audit log.
+ * @returns null if none is configured
+ * @throws AuditFileError
+ */
 export async function openAuditLog(
   config: AuditConfig,
   { node, log, freeBytesMin, writeStdout }: AuditPorts,

@@ -46,7 +46,10 @@ function isIncompleteServiceAccount(subject: string): boolean {
   );
 }
 
-/** Returns why no token can match a policy, or null. @param issuers the trusted issuers */
+/**
+ * Returns why no token can match a policy, or null.
+ * @param issuers the trusted issuers
+ */
 export function findUnmatchableReason(
   policy: CompiledPolicy,
   rules: AuthRules,
@@ -141,7 +144,10 @@ function lostRules({ bindings }: AuthRules, claims: Claims | null): PolicyInForc
     }));
 }
 
-/** Lists the matching rules. @throws ApiError INVALID_PARAMETER if the issuer is ambiguous */
+/**
+ * Lists the matching rules.
+ * @throws ApiError INVALID_PARAMETER if the issuer is ambiguous
+ */
 export function effectiveRules(
   rules: AuthRules,
   { action, as }: RulesFilter,

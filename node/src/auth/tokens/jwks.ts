@@ -127,7 +127,10 @@ function describe(jwk: JsonObject, position: number): { keyId: string | null; sh
   return { keyId, shown: (keyId ?? `number ${position}`).slice(0, SHOWN_CHARS_MAX) };
 }
 
-/** Checks the number of keys in a set. @throws AuthConfigurationError naming key and file */
+/**
+ * Checks the number of keys in a set.
+ * @throws AuthConfigurationError naming key and file
+ */
 function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
   const file = `auth key "${spec.name}": ${spec.location}`;
   if (keys.length === 0 && spec.mayBeEmpty !== true) {

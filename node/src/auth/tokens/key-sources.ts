@@ -32,7 +32,10 @@ export interface WatchedKeys {
   counters(): { readonly keys: WatchCounters; readonly jwks: WatchCounters };
 }
 
-/** Loads the configured keys. @throws AuthConfigurationError if a required key is unusable */
+/**
+ * Loads the configured keys.
+ * @throws AuthConfigurationError if a required key is unusable
+ */
 export async function loadWatchedKeys(
   configs: readonly AuthKeyConfig[],
   options: WatchOptions & DownloadPorts,

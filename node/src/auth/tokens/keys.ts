@@ -61,7 +61,10 @@ export interface VerificationKey extends TokenIssuer {
 /** Maximum number of configured keys. Verifying a token may try several of them in turn. */
 export const AUTH_KEYS_MAX = 32;
 
-/** Returns a key's fingerprint. @param material a secret, or a public key as DER (SPKI) */
+/**
+ * Returns a key's fingerprint.
+ * @param material a secret, or a public key as DER (SPKI)
+ */
 export function fingerprintOf(material: Buffer): string {
   // Hash twice with a label, so that the fingerprint reveals nothing about a secret, even to an
   // attacker who has the SHA-256 hashes of candidate secrets.
@@ -135,7 +138,10 @@ async function loadPublicKey(
   return toVerificationKey(spec, { key, fingerprint: fingerprintOf(der) });
 }
 
-/** Validates key settings without reading files. @throws AuthConfigurationError naming the key */
+/**
+ * Validates key settings without reading files.
+ * @throws AuthConfigurationError naming the key
+ */
 export function checkKeySpecs(specs: readonly (AuthKeySpec | KeySetSpec)[]): void {
   if (specs.length === 0) {
     throw new AuthConfigurationError("no auth key is configured: no client could use this node");
@@ -163,7 +169,10 @@ export function checkKeySpecs(specs: readonly (AuthKeySpec | KeySetSpec)[]): voi
   }
 }
 
-/** Loads all keys or none. @throws AuthConfigurationError naming the key and its file */
+/**
+ * Loads all keys or none.
+ * @throws AuthConfigurationError naming the key and its file
+ */
 export async function loadKeys(specs: readonly AuthKeySpec[]): Promise<readonly VerificationKey[]> {
   checkKeySpecs(specs);
   return Promise.all(

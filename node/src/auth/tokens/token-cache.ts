@@ -18,7 +18,10 @@ export const RECENT_HEADERS_MS = 10_000;
 export interface TokenCache<T extends ValidityWindow> {
   /** Returns the cached result for `token`, sent in `header`. The caller checks its expiry. */
   recall(header: string, token: string, nowMs: number): T | undefined;
-  /** Caches a token. @param grantsNothing if true, it can't evict tokens that have grants */
+  /**
+   * Caches a token.
+   * @param grantsNothing if true, it can't evict tokens that have grants
+   */
   remember(token: string, verified: T, grantsNothing?: boolean): void;
   /** Clears the cache. Call it when keys or policies change. */
   forgetAll(): void;
@@ -32,7 +35,10 @@ function digestOf(token: string): string {
   return hash("sha256", token, "base64");
 }
 
-/** Creates an LRU cache of tokens. @param tokensMax its capacity; 0 disables the cache */
+/**
+ * Creates an LRU cache of tokens.
+ * @param tokensMax its capacity; 0 disables the cache
+ */
 export function createTokenCache<T extends ValidityWindow>(tokensMax: number): TokenCache<T> {
   if (tokensMax === 0) {
     const nothing = (): void => {};

@@ -14,7 +14,10 @@ const PACES_MAX = 4096;
 /** Maximum number of delayed logins. Each stays in memory even if its client disconnects. */
 const DELAYED_MAX = 1024;
 
-/** Checks a password and returns a token. @param address the client's IP address */
+/**
+ * Checks a password and returns a token.
+ * @param address the client's IP address
+ */
 export type LogIn = (
   request: LoginRequest,
   address: string,

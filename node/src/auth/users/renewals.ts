@@ -80,7 +80,10 @@ export class Renewals {
     }
   }
 
-  /** Returns a page of renewals. @param cursor from the previous page; other text starts over */
+  /**
+   * Returns a page of renewals.
+   * @param cursor from the previous page; other text starts over
+   */
   since(cursor: string, renewalsMax: number = PAGE_RENEWALS_MAX): RenewalPage {
     const [run, after] = cursor.split(" ");
     let last = run === this.#run ? Number(after) : 0;

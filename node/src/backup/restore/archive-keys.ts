@@ -99,7 +99,10 @@ export class ArchiveKeys implements ObjectCipher {
     return ring;
   }
 
-  /** Loads the encryption keys of a shard's backups. @returns advice in case one is missing */
+  /**
+   * Loads the encryption keys of a shard's backups.
+   * @returns advice in case one is missing
+   */
   #load(directory: string): Promise<string> {
     const loading =
       this.#loading.get(directory) ??

@@ -29,7 +29,10 @@ class Primary extends SampleArchive {
   /** A stand-in for the random part of the archive objects' IDs. */
   writer = "a";
 
-  /** Applies and archives commands. @returns the path of the archived log segment */
+  /**
+   * Applies and archives commands.
+   * @returns the path of the archived log segment
+   */
   write(commands: readonly Command[], hashOf = (hash: number): number | null => hash): string {
     const first = this.machine.summary.appliedIndex + 1;
     const entries = commands.map((command, at) => commandEntry(first + at, command));
@@ -72,7 +75,10 @@ class Standby {
   /** The number of writes that succeed before the simulated power cut. */
   writesLeft = Number.POSITIVE_INFINITY;
 
-  /** Simulates a restart. @param kept how many unsynced batches survive the previous process */
+  /**
+   * Simulates a restart.
+   * @param kept how many unsynced batches survive the previous process
+   */
   start(archive: Primary, kept = 0): ArchivedState {
     const open = (engine: MemoryEngine): MemoryEngine => {
       const write = engine.write.bind(engine);

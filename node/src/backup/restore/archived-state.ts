@@ -220,7 +220,10 @@ export class ArchivedState {
     this.#mayResume = false;
   }
 
-  /** Resumes from a state that an earlier process saved. @returns why it can't, or null */
+  /**
+   * Resumes from a state that an earlier process saved.
+   * @returns why it can't, or null
+   */
   async #adopt(engine: Engine, catalog: Catalog, target: RestoreTarget): Promise<string | null> {
     const bookmark = readBookmark(engine);
     if (bookmark === null) return "it's incomplete";
@@ -360,7 +363,10 @@ export class ArchivedState {
     });
   }
 
-  /** Replays a piece of the archived log. @returns false if the target comes before its end */
+  /**
+   * Replays a piece of the archived log.
+   * @returns false if the target comes before its end
+   */
   async #replay({ entries, hash, path }: LogPiece, target: RestoreTarget): Promise<boolean> {
     const later =
       target.type === "time" ? entries.findIndex((one) => timeOf(one) > target.timeMs) : -1;
@@ -376,7 +382,10 @@ export class ArchivedState {
     );
   }
 
-  /** Replays log entries. @returns true if the result has diverged from the original cluster */
+  /**
+   * Replays log entries.
+   * @returns true if the result has diverged from the original cluster
+   */
   #apply(entries: readonly Entry[]): boolean {
     const [first] = entries;
     if (first !== undefined && first.term < this.built.machine.summary.appliedTerm) return true;

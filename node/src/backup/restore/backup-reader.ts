@@ -151,7 +151,10 @@ interface SealedValue {
   readonly sealed: Uint8Array;
 }
 
-/** Returns a row's encrypted value, or null if it has none. @throws DecodeError */
+/**
+ * Returns a row's encrypted value, or null if it has none.
+ * @throws DecodeError
+ */
 export function sealedValueOf({ key, value }: EngineRow): SealedValue | null {
   if (key[0] === TAG_VALUE) return { key: valueOwner(key), sealed: value };
   if (key[0] !== TAG_KEY) return null;
@@ -201,7 +204,10 @@ class ByteStream {
     this.#source = source[Symbol.asyncIterator]();
   }
 
-  /** Reads exactly `count` bytes. @throws BackupError if the stream ends first */
+  /**
+   * Reads exactly `count` bytes.
+   * @throws BackupError if the stream ends first
+   */
   async take(count: number): Promise<Buffer> {
     const taken = await this.peek(count);
     this.#held = this.#held.subarray(count);
@@ -289,7 +295,10 @@ function decodeShards(fields: BackupHeader["fields"]): BackupHeader["shards"] {
   };
 }
 
-/** Opens a backup file. @throws BackupError if it's invalid, possibly only at its last chunk */
+/**
+ * Opens a backup file.
+ * @throws BackupError if it's invalid, possibly only at its last chunk
+ */
 export async function readBackup(
   source: AsyncIterable<Uint8Array>,
 ): Promise<{ readonly header: BackupHeader; readonly chunks: Chunks }> {

@@ -31,7 +31,10 @@ export interface Bookmark {
   readonly rekeyed?: { readonly purpose: string; readonly after: string };
 }
 
-/** Reads the bookmark, or returns null if there's none in this format. @throws StorageError */
+/**
+ * Reads the bookmark, or returns null if there's none in this format.
+ * @throws StorageError
+ */
 export function readBookmark(engine: Engine): Bookmark | null {
   const [row] = engine.getMany([BOOKMARK_KEY]);
   if (row?.[0] !== FORMAT) return null;

@@ -57,7 +57,10 @@ async function directoriesOf(store: ObjectStore, shard: string): Promise<readonl
 
 type Checker = Pick<Reader, "store" | "warn">;
 
-/** Checks that the object store supports what an archive needs. @throws ArchiveError */
+/**
+ * Checks that the object store supports what an archive needs.
+ * @throws ArchiveError
+ */
 export async function checkStore(checker: Checker): Promise<StoreCheck> {
   const result = await probe(checker, CHECKS);
   // Stop if deletes are denied, because further test objects could never be removed.

@@ -42,7 +42,10 @@ function emptyState({ shard, clusterId }: LostShard): ShardState {
   return firstShardState(shard, { ...NO_MAP, shards });
 }
 
-/** Gives up a shard's data. @throws BackupError for shard 0 */
+/**
+ * Gives up a shard's data.
+ * @throws BackupError for shard 0
+ */
 export function abandonedShard(lost: LostShard): SalvageSource {
   if (lost.shard < 1) {
     throw new BackupError(

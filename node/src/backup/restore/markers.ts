@@ -53,7 +53,11 @@ export async function unmarkRepaired(reader: Reader, catalog: Catalog): Promise<
   }
 }
 
-/** Reads a backup or segment in full. @returns whether it's listed. @throws ArchiveError */
+/**
+ * Reads a backup or segment in full.
+ * @returns whether it's listed.
+ * @throws ArchiveError
+ */
 async function readWhole(
   reader: Reader,
   catalog: Catalog,

@@ -51,7 +51,10 @@ function checksumOf(header: Uint8Array): Buffer {
   return checksum;
 }
 
-/** Encrypts an archive object, and binds it to its path. @throws CryptoError KEY_MISSING */
+/**
+ * Encrypts an archive object, and binds it to its path.
+ * @throws CryptoError KEY_MISSING
+ */
 export function sealObject(
   { ring, keyId }: { readonly ring: KeyRing; readonly keyId: string },
   path: string,

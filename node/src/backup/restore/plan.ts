@@ -25,7 +25,10 @@ export const POLL_MS = 2000;
 /** A plan must fit into the 4 KB of a pod's termination message. */
 const PREFIX_BYTES_MAX = 2048;
 
-/** Whether the archive is empty, so a cluster may start. @throws ArchiveError ARCHIVE_DAMAGED */
+/**
+ * Whether the archive is empty, so a cluster may start.
+ * @throws ArchiveError ARCHIVE_DAMAGED
+ */
 export async function isEmpty({ store }: Reader): Promise<boolean> {
   if ((await listTimelines(store)).length > 0) return false;
   for (const name of (await store.list("")).directories.filter((one) => /^[\da-f]{8}$/.test(one))) {
@@ -37,7 +40,8 @@ export async function isEmpty({ store }: Reader): Promise<boolean> {
 }
 
 /**
- * Plans a restore. @param resuming the name of a store that restores itself after losing its data
+ * Plans a restore.
+ * @param resuming the name of a store that restores itself after losing its data
  * @throws ArchiveError
  */
 export async function planRestore(
@@ -52,7 +56,8 @@ export async function planRestore(
 
 /**
  * Plans what a standby follows. If it has already fenced its primary, this finishes that promotion
- * instead, because there would otherwise be no primary. @throws ArchiveError
+ * instead, because there would otherwise be no primary.
+ * @throws ArchiveError
  */
 export async function planStandby(reader: Reader, standby: string): Promise<RestorePlan> {
   const history = await new Timelines(reader.store).readAll();
@@ -81,7 +86,10 @@ async function planIn(
   return decision.type === "demote" ? { ...plan, readOnlyReason: decision.reason } : plan;
 }
 
-/** Plans a restore, and checks the keys of its backups and last segments. @throws ArchiveError */
+/**
+ * Plans a restore, and checks the keys of its backups and last segments.
+ * @throws ArchiveError
+ */
 async function planBranch(reader: Reader, branch: Branch): Promise<RestorePlan> {
   const { store, firstRevision } = branch;
   const latest = store.periods.at(-1)?.to;
@@ -116,7 +124,10 @@ function ignoreDamage(error: unknown): void {
   if (!(error instanceof ArchiveError && error.code === "ARCHIVE_DAMAGED")) throw error;
 }
 
-/** Plans a standby's promotion. @param standby its ID, which is the same in each attempt */
+/**
+ * Plans a standby's promotion.
+ * @param standby its ID, which is the same in each attempt
+ */
 export async function planPromotion(
   reader: Reader,
   request: { readonly isForced: boolean; readonly standby: string },

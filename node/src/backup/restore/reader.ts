@@ -72,13 +72,19 @@ export async function selectTimeline(reader: Reader, timelines: Timelines): Prom
   return end && compareTo(end, target) < 0 ? latest : await timelines.select(timeline, target);
 }
 
-/** Selects the point to restore. @throws ArchiveError */
+/**
+ * Selects the point to restore.
+ * @throws ArchiveError
+ */
 export async function selectPoint(reader: Reader, listed: StoreCatalog): Promise<Selection> {
   const store = await withEnd(reader, listed);
   return { store, target: pinTarget(store, reader.target, reader.acceptsLoss) };
 }
 
-/** Selects the timeline and the point to restore. @throws ArchiveError */
+/**
+ * Selects the timeline and the point to restore.
+ * @throws ArchiveError
+ */
 export async function select(reader: Reader): Promise<Selection> {
   return await selectPoint(reader, await selectTimeline(reader, new Timelines(reader.store)));
 }
@@ -97,7 +103,10 @@ export function createState(
   });
 }
 
-/** Reads the shard layout at the selected point. @param state replays one shard at a time */
+/**
+ * Reads the shard layout at the selected point.
+ * @param state replays one shard at a time
+ */
 export function layoutOf(
   archive: Archive,
   { store, target }: Selection,

@@ -8,7 +8,8 @@ import { withRetries } from "./retrying-store.ts";
 const OUTAGE_MS_MAX = 120_000;
 
 /**
- * Opens the archive for a recovery. @param url empty if none is configured
+ * Opens the archive for a recovery.
+ * @param url empty if none is configured
  * @param signal aborts downloads that are no longer needed
  * @throws ArchiveError ARCHIVE_REQUIRED
  */

@@ -60,14 +60,20 @@ export class NewestData implements SalvageSource {
   /** Whether to replay backed-up log entries onto the member's data. False once they diverge. */
   #mayExtend = true;
 
-  /** Prepares a shard's recovery. @param survivor a stopped member, or else the cluster ID */
+  /**
+   * Prepares a shard's recovery.
+   * @param survivor a stopped member, or else the cluster ID
+   */
   constructor(survivor: StoppedMember | string, archive: RecoveryArchive) {
     this.#clusterId = typeof survivor === "string" ? survivor : survivor.identity.clusterId;
     this.#member = typeof survivor === "string" ? null : survivor;
     this.#archive = archive;
   }
 
-  /** Salvages the shard. @throws ArchiveError ARCHIVE_REQUIRED, and as `StoppedMember.salvage` */
+  /**
+   * Salvages the shard.
+   * @throws ArchiveError ARCHIVE_REQUIRED, and as `StoppedMember.salvage`
+   */
   async salvage<T>(target: string, use: Use<T>): Promise<T> {
     const finish = async (engine: Engine) => ({
       result: await use(engine, this.#describe(summaryOf(engine))),
@@ -109,7 +115,10 @@ export class NewestData implements SalvageSource {
     return catalog && catalog.logDirectories.length + catalog.manifests.length > 0 ? catalog : null;
   }
 
-  /** Builds the recovered state from a stopped member's disk. @returns null without a member */
+  /**
+   * Builds the recovered state from a stopped member's disk.
+   * @returns null without a member
+   */
   async #fromMember<T>(
     target: string,
     use: (engine: Engine) => Promise<T> | null,

@@ -64,7 +64,10 @@ export interface Restored {
   readonly salvaged?: Salvaged;
 }
 
-/** Fills an empty node from a backup. @throws BackupError, StorageError: the node stays empty */
+/**
+ * Fills an empty node from a backup.
+ * @throws BackupError, StorageError: the node stays empty
+ */
 export function restoreMember(directory: DataDir, source: RestoreSource): Promise<Restored> {
   return directory.restore(source, async (path, cluster) => {
     const { state, ...origin } = await restoreState(path, { ...source, ...cluster }, source.from);

@@ -31,7 +31,10 @@ interface TestedShard {
   readonly keys: number;
 }
 
-/** Runs a restore test and records its outcome. @throws ArchiveError, CryptoError, StorageError */
+/**
+ * Runs a restore test and records its outcome.
+ * @throws ArchiveError, CryptoError, StorageError
+ */
 export async function testRestore(reader: Reader): Promise<object> {
   const startedMs = performance.now();
   const outcome = (error: string) =>

@@ -147,7 +147,10 @@ async function selectPlanned(reader: Reader, plan: RestorePlan): Promise<Selecti
   return { store: { ...store, end: { idleSince, lacking: [], dropped: [] } }, target };
 }
 
-/** Restores this shard's data as the restore plan says. @returns its sharding state */
+/**
+ * Restores this shard's data as the restore plan says.
+ * @returns its sharding state
+ */
 async function buildPlanned(
   reader: Reader,
   { plan, config, firstMembers }: ArchiveRestore & { readonly plan: RestorePlan },
@@ -224,7 +227,10 @@ async function reencrypt(reader: Reader, state: ArchivedState, ring: KeyRing): P
   return true;
 }
 
-/** Parses a restore plan. @throws ArchiveError PLAN_REQUIRED unless it's the output of `plan` */
+/**
+ * Parses a restore plan.
+ * @throws ArchiveError PLAN_REQUIRED unless it's the output of `plan`
+ */
 export function parsePlan(text: string): RestorePlan {
   try {
     const plan: RestorePlan = JSON.parse(text);

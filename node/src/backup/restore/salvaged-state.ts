@@ -43,7 +43,8 @@ function finishParts(engine: Engine, home: Engine): boolean {
 }
 
 /**
- * Applies the committed parts on all shards of a salvaged store. @param engines by shard number
+ * Applies the committed parts on all shards of a salvaged store.
+ * @param engines by shard number
  * @returns the shards that may still lack their part of a write that another shard has
  */
 export function finishTransactions(engines: readonly Engine[]): readonly number[] {
@@ -68,7 +69,8 @@ export function exportState(engine: Engine): SnapshotSource {
 
 /**
  * Catches a salvaged member's state up from the archived log, if that has the state's last entry
- * (Raft §5.3). @throws ArchiveError; only ARCHIVE_DIVERGED leaves the state unusable
+ * (Raft §5.3).
+ * @throws ArchiveError; only ARCHIVE_DIVERGED leaves the state unusable
  */
 export async function extendState(
   engine: Engine,

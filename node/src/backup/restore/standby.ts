@@ -47,7 +47,10 @@ export function writeStatus(file: string | undefined, point: RestorePoint | null
   }
 }
 
-/** Follows the archive until a plan arrives, retrying on errors. @returns the plan's text */
+/**
+ * Follows the archive until a plan arrives, retrying on errors.
+ * @returns the plan's text
+ */
 export async function follow(
   reader: Reader,
   { planFile, statusFile, shard }: Standby & { readonly shard: number },
@@ -116,7 +119,10 @@ async function catchUp(
   return point;
 }
 
-/** Reports the shards that hold a standby back. @throws ArchiveError ARCHIVE_INCOMPLETE */
+/**
+ * Reports the shards that hold a standby back.
+ * @throws ArchiveError ARCHIVE_INCOMPLETE
+ */
 function checkShardsKeepUp(store: StoreCatalog, point: RestorePoint): void {
   const behind = store.shards.filter(
     (one) => (verifiedPeriodsOf(one, store.home).at(-1)?.to.revision ?? 0) <= point.revision,

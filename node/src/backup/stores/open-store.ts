@@ -17,7 +17,10 @@ async function load(location: StoreLocation, limits: StoreLimits): Promise<Objec
   return new (await import("./s3-past.ts")).PastS3Store(connection, location.asOfMs);
 }
 
-/** Opens the object store at a URL. @throws ArchiveError ARCHIVE_URL_INVALID */
+/**
+ * Opens the object store at a URL.
+ * @throws ArchiveError ARCHIVE_URL_INVALID
+ */
 export function openStore(url: string, overrides: Partial<StoreLimits> = {}): ObjectStore {
   const location = parseStoreUrl(url);
   let store: Promise<ObjectStore> | undefined;
@@ -51,7 +54,10 @@ async function readPast(
   }
 }
 
-/** Lists when a versioned bucket's objects were deleted or overwritten. @throws ArchiveError */
+/**
+ * Lists when a versioned bucket's objects were deleted or overwritten.
+ * @throws ArchiveError
+ */
 export function listBucketChanges(url: string): Promise<readonly BucketChange[]> {
   const location = parseStoreUrl(url);
   if (location.type === "s3") return readPast(location, "readChanges");

@@ -42,7 +42,10 @@ export class S3Connection {
     this.limits = limits;
   }
 
-  /** Sends an S3 command. @throws the SDK's error, with the needed permission in `action` */
+  /**
+   * Sends an S3 command.
+   * @throws the SDK's error, with the needed permission in `action`
+   */
   async send<Input extends ServiceInputTypes, Output extends ServiceOutputTypes>(
     action: Action,
     command: $Command<Input, Output, S3ClientResolvedConfig, ServiceInputTypes, ServiceOutputTypes>,

@@ -31,7 +31,10 @@ class Pages {
     return key.startsWith(Prefix) ? copy(key.slice(Prefix.length)) : "";
   }
 
-  /** Adds a page to the listing. @returns whether another page follows */
+  /**
+   * Adds a page to the listing.
+   * @returns whether another page follows
+   */
   add(page: {
     readonly IsTruncated?: boolean | undefined;
     readonly CommonPrefixes?: readonly { readonly Prefix?: string | undefined }[] | undefined;

@@ -15,7 +15,10 @@ export function fieldOf(error: unknown, ...path: readonly string[]): string {
   return String(path.reduce((value, name) => Reflect.get(Object(value), name), error) ?? "");
 }
 
-/** Converts an error. @param call the attempted operation, named in the message if denied */
+/**
+ * Converts an error.
+ * @param call the attempted operation, named in the message if denied
+ */
 export function toArchiveError(
   cause: unknown,
   location: StoreLocation,

@@ -32,7 +32,10 @@ function invalid(reason: string): ArchiveError {
   return new ArchiveError("ARCHIVE_URL_INVALID", `the archive's URL ${reason}`);
 }
 
-/** Parses the URL of an archive. @throws ArchiveError ARCHIVE_URL_INVALID */
+/**
+ * Parses the URL of an archive.
+ * @throws ArchiveError ARCHIVE_URL_INVALID
+ */
 export function parseStoreUrl(text: string): StoreLocation {
   const url = /^(s3:\/\/|file:\/\/\/)[^#]+$/.test(text) ? URL.parse(text) : null;
   if (url === null) throw invalid("must be s3://BUCKET/PREFIX or file:///DIRECTORY");
@@ -113,7 +116,10 @@ function parseAsOf(text: string | null): number | null {
   throw invalid("needs a time such as 2026-03-01T12:00:00Z for asOf");
 }
 
-/** Rejects a URL with `asOf`, a bucket's past state. @throws ArchiveError ARCHIVE_URL_INVALID */
+/**
+ * Rejects a URL with `asOf`, a bucket's past state.
+ * @throws ArchiveError ARCHIVE_URL_INVALID
+ */
 export function assertPresent(url: string): void {
   const location = parseStoreUrl(url);
   if (location.type === "s3" && location.asOfMs !== null)

@@ -7,11 +7,17 @@ import type { StoreLimits } from "./limits.ts";
 
 export interface Watchdog {
   readonly signal: AbortSignal;
-  /** Restarts the idle time. @param awaited what the task waits for next, for the error message */
+  /**
+   * Restarts the idle time.
+   * @param awaited what the task waits for next, for the error message
+   */
   expect(awaited: string, extraMs?: number): void;
 }
 
-/** Runs a task until it stalls. @throws ArchiveError ETIMEDOUT, even if it ignores the signal */
+/**
+ * Runs a task until it stalls.
+ * @throws ArchiveError ETIMEDOUT, even if it ignores the signal
+ */
 export async function withWatchdog<T>(
   { idleMsMax, requestMsMax }: StoreLimits,
   task: (watchdog: Watchdog) => Promise<T>,

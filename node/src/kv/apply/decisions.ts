@@ -12,7 +12,10 @@ export function changeLedger({ view, sink }: Applying, change: Partial<Ledger>):
   sink.changeSettings({ ...view.settings, ledger: { ...ledgerOf(view.settings), ...change } });
 }
 
-/** Stores changes to what shard 0 knows of other shards. @param changes by shard number */
+/**
+ * Stores changes to what shard 0 knows of other shards.
+ * @param changes by shard number
+ */
 export function changeParticipants(
   to: Applying,
   changes: ReadonlyMap<number, Partial<Participant>>,

@@ -94,7 +94,10 @@ type Grant = Extract<Command, { readonly type: "grantLease" }>;
 const CREATOR_MARK = "\u2401";
 const CREATOR_CHARS = 12;
 
-/** Builds a lease's owner string. @param creator a hash of the client, 12 characters or more */
+/**
+ * Builds a lease's owner string.
+ * @param creator a hash of the client, 12 characters or more
+ */
 export function withCreator(creator: string, description: string): string {
   return `${CREATOR_MARK}${creator.slice(0, CREATOR_CHARS)}${description}`;
 }

@@ -136,7 +136,10 @@ function bytesByLease(puts: readonly Attaching[]): ReadonlyMap<bigint, number> {
   return sums;
 }
 
-/** Runs all checks of a part. @returns the changes that it makes, or its result if it makes none */
+/**
+ * Runs all checks of a part.
+ * @returns the changes that it makes, or its result if it makes none
+ */
 export function checkPart(
   view: StateView,
   part: Part,

@@ -184,7 +184,10 @@ export function decodeCommand(data: Uint8Array): {
   return { header, command };
 }
 
-/** Decodes only a command's header. @throws DecodeError as decodeCommand */
+/**
+ * Decodes only a command's header.
+ * @throws DecodeError as decodeCommand
+ */
 export function readHeader(data: Uint8Array): CommandHeader {
   const reader = new ByteReader(data);
   checkVersion(reader.u8());

@@ -36,7 +36,10 @@ export function eventBytes(key: Uint8Array): number {
   return HEADER_BYTES + key.length;
 }
 
-/** Encodes an event into the buffer at offset `at`. @returns the offset after it */
+/**
+ * Encodes an event into the buffer at offset `at`.
+ * @returns the offset after it
+ */
 export function writeEvent(scratch: Scratch, at: number, event: StoredEvent): number {
   scratch.bytes[at] = FORMAT_VERSION;
   scratch.bytes[at + 1] = TYPE_NUMBERS[event.type];
@@ -45,7 +48,10 @@ export function writeEvent(scratch: Scratch, at: number, event: StoredEvent): nu
   return at + eventBytes(event.key);
 }
 
-/** Decodes one stored event. @throws DecodeError if the bytes aren't an event */
+/**
+ * Decodes one stored event.
+ * @throws DecodeError if the bytes aren't an event
+ */
 export function decodeEvent(bytes: Uint8Array): StoredEvent {
   if (bytes.length <= HEADER_BYTES || bytes[0] !== FORMAT_VERSION) {
     throw new DecodeError(`${bytes.length} bytes of format ${bytes[0]} are no event`);
@@ -58,7 +64,10 @@ export function decodeEvent(bytes: Uint8Array): StoredEvent {
   };
 }
 
-/** Decodes a block's events in order. Their keys are views of the input. @throws DecodeError */
+/**
+ * Decodes a block's events in order. Their keys are views of the input.
+ * @throws DecodeError
+ */
 export function decodeEventBlock(bytes: Uint8Array): readonly (EventPosition & StoredEvent)[] {
   const reader = new ByteReader(bytes);
   const format = reader.u8();

@@ -57,14 +57,20 @@ export function encodeIdempotencyRecord(record: IdempotencyRecord): Uint8Array {
   return encode(idempotencyRecordFormat, record, new ByteWriter(FIXED_BYTES + keyBytes, "pooled"));
 }
 
-/** Joins idempotency records into a block. @param records already encoded */
+/**
+ * Joins idempotency records into a block.
+ * @param records already encoded
+ */
 export function encodeRecordBlock(records: readonly Uint8Array[]): Uint8Array {
   const writer = new ByteWriter(1 + records.length * (FIXED_BYTES + 1)).u8(FORMAT_VERSION);
   for (const record of records) writer.raw(record);
   return writer.finish();
 }
 
-/** Decodes a block of idempotency records. IDs are views of the input. @throws DecodeError */
+/**
+ * Decodes a block of idempotency records. IDs are views of the input.
+ * @throws DecodeError
+ */
 export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord[] {
   const reader = openBlock(bytes);
   const records: IdempotencyRecord[] = [];
@@ -74,7 +80,8 @@ export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord
 
 /**
  * Decodes only the record at one position in a block. Returns undefined if the block ends before
- * that position. @throws DecodeError if the bytes aren't a block
+ * that position.
+ * @throws DecodeError if the bytes aren't a block
  */
 export function decodeRecordInBlock(
   bytes: Uint8Array,

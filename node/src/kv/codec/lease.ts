@@ -18,7 +18,10 @@ export function encodeLease(stored: StoredLease): Uint8Array {
   return encode(rowFormat, stored);
 }
 
-/** Decodes a lease's row. @throws DecodeError if the bytes aren't a lease */
+/**
+ * Decodes a lease's row.
+ * @throws DecodeError if the bytes aren't a lease
+ */
 export function decodeLease(row: Uint8Array): StoredLease {
   return decode(rowFormat, row);
 }

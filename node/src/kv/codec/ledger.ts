@@ -157,7 +157,10 @@ export function encodeDecision(queued: QueuedDecision): Uint8Array {
   return encode(decisionRow, queued);
 }
 
-/** Decodes a queued decision's row. @throws DecodeError */
+/**
+ * Decodes a queued decision's row.
+ * @throws DecodeError
+ */
 export function decodeDecision(row: Uint8Array): QueuedDecision {
   return decode(decisionRow, row);
 }
@@ -166,7 +169,10 @@ export function encodePart(prepared: PreparedPart): Uint8Array {
   return encode(partRow, prepared);
 }
 
-/** Decodes a prepared part's row. Its keys and values are views of it. @throws DecodeError */
+/**
+ * Decodes a prepared part's row. Its keys and values are views of it.
+ * @throws DecodeError
+ */
 export function decodePart(row: Uint8Array): PreparedPart {
   return decode(partRow, row);
 }

@@ -35,7 +35,10 @@ export function packedRecordBytes(key: Uint8Array, record: StoredRecord): number
   return KEY_AT + key.length + recordBytes(record);
 }
 
-/** Encodes a packed history entry at offset `at`. @returns the offset after it */
+/**
+ * Encodes a packed history entry at offset `at`.
+ * @returns the offset after it
+ */
 export function writePackedRecord(scratch: Scratch, at: number, packed: PackedRecord): number {
   const { supersededBy, key, record } = packed;
   writeU64(scratch.view, at, supersededBy);
@@ -46,7 +49,8 @@ export function writePackedRecord(scratch: Scratch, at: number, packed: PackedRe
 
 /**
  * Finds the record of `key` that `supersededBy` replaced in this row. Its value is a view of the
- * row. Skips the other records, possibly hundreds, without decoding them. @throws DecodeError
+ * row. Skips the other records, possibly hundreds, without decoding them.
+ * @throws DecodeError
  */
 export function findPackedRecord(
   row: Uint8Array,

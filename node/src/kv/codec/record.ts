@@ -39,7 +39,10 @@ export function writeU64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, value % TWO_POW_32);
 }
 
-/** Reads a big-endian unsigned 64-bit integer. @throws DecodeError above 2^53 - 1 */
+/**
+ * Reads a big-endian unsigned 64-bit integer.
+ * @throws DecodeError above 2^53 - 1
+ */
 export function readU64(view: DataView, at: number): number {
   const value = view.getUint32(at) * TWO_POW_32 + view.getUint32(at + 4);
   if (!Number.isSafeInteger(value)) throw new DecodeError(`number above 2^53 - 1 at byte ${at}`);
@@ -85,7 +88,10 @@ export interface Scratch {
   readonly view: DataView;
 }
 
-/** Encodes a record into the buffer at offset `at`. @returns the offset after it */
+/**
+ * Encodes a record into the buffer at offset `at`.
+ * @returns the offset after it
+ */
 export function writeRecord(scratch: Scratch, at: number, record: StoredRecord): number {
   const { bytes, view } = scratch;
   bytes[at] = FORMAT_VERSION;
@@ -120,7 +126,10 @@ export function decodeVersion(bytes: Uint8Array): StoredRecord | null {
   return readRecord({ bytes, view: headerView }, 0, bytes.length);
 }
 
-/** Whether the bytes are a tombstone. @throws DecodeError if they aren't a record either */
+/**
+ * Whether the bytes are a tombstone.
+ * @throws DecodeError if they aren't a record either
+ */
 function isTombstone(bytes: Uint8Array, length: number): boolean {
   if (bytes[0] !== FORMAT_VERSION) throw new DecodeError(`unknown record format ${bytes[0]}`);
   if (bytes[1] === KIND_TOMBSTONE && length === TOMBSTONE.length) return true;
@@ -155,7 +164,10 @@ export function readRecord({ bytes, view }: Scratch, at: number, end: number): S
   return { modRevision, createRevision, version, lease, value };
 }
 
-/** Decodes a record. @throws DecodeError for anything else, including a tombstone */
+/**
+ * Decodes a record.
+ * @throws DecodeError for anything else, including a tombstone
+ */
 export function decodeRecord(bytes: Uint8Array): StoredRecord {
   const record = decodeVersion(bytes);
   if (record === null) throw new DecodeError("a tombstone where a record must be");

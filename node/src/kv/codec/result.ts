@@ -54,7 +54,10 @@ export function isFailure(code: string): code is CommandFailure {
 
 export const failureFormat: Format<CommandFailure> = oneOf(FAILURES);
 
-/** Returns the failure code that a number encodes. @throws DecodeError if there is none */
+/**
+ * Returns the failure code that a number encodes.
+ * @throws DecodeError if there is none
+ */
 function failureOf(number: number): CommandFailure {
   const code = FAILURES[number];
   if (code === undefined) throw new DecodeError(`no failure has the number ${number}`);
@@ -137,7 +140,10 @@ function toPut(revision: Revision, first: number, second: number): CommandResult
   return { ...result, lease: toLease(Math.floor(first / 2), second) };
 }
 
-/** Decodes a command's result from its four numbers. @throws DecodeError if they're invalid */
+/**
+ * Decodes a command's result from its four numbers.
+ * @throws DecodeError if they're invalid
+ */
 export function fromNumbers([number, at, first, second]: ResultNumbers): CommandResult {
   const revision = toRevision(at);
   const type = TYPES[number];

@@ -69,7 +69,10 @@ const tooDeep = {
   },
 };
 
-/** Returns the formats of a transaction's fields. @param depth its nesting level, from 1 */
+/**
+ * Returns the formats of a transaction's fields.
+ * @param depth its nesting level, from 1
+ */
 export function transactionFields(depth: number = 1): Fields<Transaction> {
   if (depth > TRANSACTION_DEPTH_MAX)
     return { comparisons: tooDeep, success: tooDeep, failure: tooDeep };

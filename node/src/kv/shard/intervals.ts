@@ -104,7 +104,10 @@ export function covers(intervals: readonly Interval[], wanted: Interval): boolea
   return reached >= wanted.end;
 }
 
-/** Finds the interval that contains a key. @param sorted disjoint intervals, in order */
+/**
+ * Finds the interval that contains a key.
+ * @param sorted disjoint intervals, in order
+ */
 export function findInterval<T extends Interval>(sorted: readonly T[], key: string): T | undefined {
   for (let low = 0, high = sorted.length; low < high; ) {
     const middle = (low + high) >>> 1;
@@ -127,7 +130,10 @@ export function merged(intervals: readonly Interval[]): readonly Interval[] {
   return joined;
 }
 
-/** Whether an interval overlaps one of several. @param sorted disjoint intervals, in order */
+/**
+ * Whether an interval overlaps one of several.
+ * @param sorted disjoint intervals, in order
+ */
 export function overlapsAny(sorted: readonly Interval[], wanted: Interval): boolean {
   for (let low = 0, high = hasKeys(wanted) ? sorted.length : 0; low < high; ) {
     const middle = (low + high) >>> 1;

@@ -6,7 +6,10 @@
 import { keyInterval, prefixInterval } from "./intervals.ts";
 import type { Interval } from "./types.ts";
 
-/** Returns the partition that contains a key. @param prefixes the hinted prefixes, sorted */
+/**
+ * Returns the partition that contains a key.
+ * @param prefixes the hinted prefixes, sorted
+ */
 export function partitionOf(prefixes: readonly string[], key: string): Interval {
   const prefix = prefixes.findLast((one) => key.startsWith(one));
   const slash = prefix === undefined ? -1 : key.indexOf("/", prefix.length);

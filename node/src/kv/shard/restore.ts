@@ -16,7 +16,8 @@ export interface RestoredShards {
 }
 
 /**
- * Computes which shard owns which keys after a restore. @param states of all shards, by number
+ * Computes which shard owns which keys after a restore.
+ * @param states of all shards, by number
  * @param intact the shards that have lost nothing and still serve, so they keep what they own
  * @param heir the shard that gets the key ranges of which no shard has a copy
  */

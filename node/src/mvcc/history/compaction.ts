@@ -67,7 +67,10 @@ export function removeCompacted(
   effects.write({ sync: false });
 }
 
-/** Deletes a batch of old values of these history segments. @returns true when none is left */
+/**
+ * Deletes a batch of old values of these history segments.
+ * @returns true when none is left
+ */
 function removeValues(engine: Engine, segments: KeyRange, valuesPerStep: number): boolean {
   const notes = engine.iterate({ ...supersededValueRange(segments), values: false });
   try {

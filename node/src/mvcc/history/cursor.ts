@@ -33,7 +33,10 @@ export class HistoryCursor implements RowSource {
   /** The last key for which this historical scan found a version. Its other rows are skipped. */
   #doneKey: Uint8Array | null = null;
 
-  /** Opens a cursor on a history segment. @param rows an unread iterator; the caller closes it */
+  /**
+   * Opens a cursor on a history segment.
+   * @param rows an unread iterator; the caller closes it
+   */
   constructor(
     path: string,
     rows: EngineIterator,
@@ -89,7 +92,10 @@ export class HistoryCursor implements RowSource {
     return this.#doneKey !== null && Buffer.compare(this.#doneKey, key) === 0;
   }
 
-  /** Reads the next batch of rows. @returns false at the end of the range */
+  /**
+   * Reads the next batch of rows.
+   * @returns false at the end of the range
+   */
   #fill(): boolean {
     if (this.#isEnded) return false;
     const last = this.#batch.at(-1);

@@ -61,8 +61,9 @@ export class PastVersions {
   #listed: readonly Revision[] | null = null;
 
   /**
-   * Creates a finder of old key versions. @param rows an iterator over the history, opened no
-   * earlier than the current records were read, so that it misses no version. The caller closes it
+   * Creates a finder of old key versions.
+   * @param rows an iterator over the history, opened no earlier than the current records were read,
+   * so that it misses no version. The caller closes it
    */
   constructor(engine: Engine, rows: EngineIterator, { revision, ceiling }: PastPoint) {
     this.#ceiling = ceiling;

@@ -46,7 +46,10 @@ export class HistorySizes {
     this.#segments = segments;
   }
 
-  /** Reads the sizes of the history segments from the engine. @throws StorageError CORRUPT */
+  /**
+   * Reads the sizes of the history segments from the engine.
+   * @throws StorageError CORRUPT
+   */
   static load(engine: Engine): HistorySizes {
     const [row] = engine.getMany([HISTORY_SIZES_KEY]);
     const location = { path: engine.path, key: HISTORY_SIZES_KEY };
@@ -207,7 +210,10 @@ export class CurrentSegment {
     return deadSegments(engine, window, this.#boundary);
   }
 
-  /** The current segment's first revision. @throws Error before the first `advance` */
+  /**
+   * The current segment's first revision.
+   * @throws Error before the first `advance`
+   */
   get first(): Revision {
     if (this.#first === null) throw new Error("no segment was begun");
     return this.#first;

@@ -85,7 +85,10 @@ export class PrefixUsage {
   /** The prefixes that the scan hasn't finished, in the given order. */
   readonly #unread: Counted[];
 
-  /** Starts counting keys and bytes per prefix. @param before a counter to take over from */
+  /**
+   * Starts counting keys and bytes per prefix.
+   * @param before a counter to take over from
+   */
   constructor(engine: Engine, prefixes: readonly Uint8Array[], before: PrefixUsage | null = null) {
     this.#engine = engine;
     const earlier = before === null ? [] : before.#counted;

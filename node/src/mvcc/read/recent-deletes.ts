@@ -72,7 +72,10 @@ export class RecentDeletes implements RowSource {
   /** The remaining changes in descending key order, so that the next one is at the end. */
   readonly #changes: Change[];
 
-  /** Prepares to list recently deleted keys. @param changes each key's first recent change */
+  /**
+   * Prepares to list recently deleted keys.
+   * @param changes each key's first recent change
+   */
   constructor(past: PastVersions, changes: readonly Change[]) {
     this.#past = past;
     this.#changes = changes.toSorted((one, other) => Buffer.compare(other.key, one.key));

@@ -242,7 +242,10 @@ export class EngineReader implements StoredReader {
     return this.#fence.position();
   }
 
-  /** Reads one page of a range. @throws StorageError CORRUPT, IO; CLOSED if closed meanwhile */
+  /**
+   * Reads one page of a range.
+   * @throws StorageError CORRUPT, IO; CLOSED if closed meanwhile
+   */
   async scan(request: ScanRequest): Promise<ScanResult> {
     this.#assertOpen();
     const { window = "visible" } = request;

@@ -38,7 +38,8 @@ class RowStream {
   }
 
   /**
-   * Adds bytes. @returns the rows that they complete, as views valid until the next call
+   * Adds bytes.
+   * @returns the rows that they complete, as views valid until the next call
    * @throws DecodeError for a row that is too large or out of order
    */
   push(bytes: Uint8Array): readonly EngineRow[] {
@@ -60,7 +61,10 @@ class RowStream {
     this.#held += bytes.length;
   }
 
-  /** Appends the complete rows in `bytes` to `rows`. @returns the number of bytes consumed */
+  /**
+   * Appends the complete rows in `bytes` to `rows`.
+   * @returns the number of bytes consumed
+   */
   #cut(bytes: Uint8Array, rows: EngineRow[]): number {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     let at = 0;
@@ -120,8 +124,10 @@ export class SnapshotDecoder {
   }
 
   /**
-   * Decodes the next chunk. @returns the rows that it completes, as views valid until the next
-   * call. @throws DecodeError if the chunk is damaged or out of order
+   * Decodes the next chunk.
+   * @returns the rows that it completes, as views valid until the next
+   * call.
+   * @throws DecodeError if the chunk is damaged or out of order
    */
   push(bytes: Uint8Array): readonly EngineRow[] {
     const { kind, sequence, payload } = decodeChunk(bytes);

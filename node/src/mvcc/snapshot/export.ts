@@ -76,7 +76,10 @@ export class RowsWithoutHistory implements ExportedRows {
   /** An extra iterator over current key records, opened on the same state as the export. */
   readonly #records: EngineIterator;
 
-  /** Opens iterators over the state to export. @param revision the state's current revision */
+  /**
+   * Opens iterators over the state to export.
+   * @param revision the state's current revision
+   */
   constructor(engine: Engine, batchBytesMax: number, revision: Revision) {
     this.#path = engine.path;
     this.#revision = revision;
@@ -233,7 +236,10 @@ export class SnapshotExport {
     this.#payloads = new Payloads(rows, options.payloadBytesMax);
   }
 
-  /** Returns the next chunk, or null after the last. @throws StorageError CORRUPT on damage */
+  /**
+   * Returns the next chunk, or null after the last.
+   * @throws StorageError CORRUPT on damage
+   */
   next(): Uint8Array | null {
     switch (this.#stage) {
       case "header":

@@ -49,7 +49,10 @@ export function encodeChunk(chunk: Chunk): Uint8Array {
   return bytes;
 }
 
-/** Decodes a snapshot chunk. @throws DecodeError if damaged, truncated or of unknown version */
+/**
+ * Decodes a snapshot chunk.
+ * @throws DecodeError if damaged, truncated or of unknown version
+ */
 export function decodeChunk(bytes: Uint8Array): Chunk {
   if (bytes.length > CHUNK_BYTES_MAX) throw new DecodeError(`a chunk of ${bytes.length} bytes`);
   const reader = new ByteReader(bytes);

@@ -65,7 +65,10 @@ export async function checkState(
   throw corrupt(engine.path, `the state has ${keys} keys instead of ${summary.keys}`);
 }
 
-/** Returns the encrypted value of a current record's row. @throws StorageError CORRUPT */
+/**
+ * Returns the encrypted value of a current record's row.
+ * @throws StorageError CORRUPT
+ */
 export function readValue(engine: Engine, { key, value }: EngineRow): Uint8Array {
   const record = decodeRow({ path: engine.path, key }, value, decodeRecord);
   const sealed = record.value ?? engine.getMany([valueKey(key.subarray(1), record.modRevision)])[0];

@@ -23,7 +23,8 @@ export class BatchRow {
   readonly #last = { revision: toRevision(0), sub: 0 };
 
   /**
-   * Creates the buffer. @param bytesMax size at which the shared row should be closed
+   * Creates the buffer.
+   * @param bytesMax size at which the shared row should be closed
    * @param keyOf returns the row's storage key, given the position of its last item
    */
   constructor(keyOf: (last: EventPosition) => Uint8Array, bytesMax: number) {
@@ -36,7 +37,10 @@ export class BatchRow {
     return this.#length;
   }
 
-  /** Adds an item to the row. @returns true if the row is now full and should be closed */
+  /**
+   * Adds an item to the row.
+   * @returns true if the row is now full and should be closed
+   */
   add({ revision, sub }: EventPosition, item: Uint8Array): boolean {
     if (this.#length === 0) this.#begin();
     const itemAt = this.#length + EVENT_LENGTH_BYTES;

@@ -45,7 +45,10 @@ export class IdempotencyIndex {
   #first: number;
   #next: number;
 
-  /** Creates an empty index. @param first the sequence number of the first record to add */
+  /**
+   * Creates an empty index.
+   * @param first the sequence number of the first record to add
+   */
   constructor(first: number, capacityMax: number) {
     this.#capacityMax = capacityMax;
     this.#table = tableOf(Math.min(CAPACITY_FIRST, capacityMax));
@@ -103,7 +106,10 @@ export class IdempotencyIndex {
     return null;
   }
 
-  /** Adds the ID of a new idempotency record. @throws RangeError if the index is full */
+  /**
+   * Adds the ID of a new idempotency record.
+   * @throws RangeError if the index is full
+   */
   add(id: Uint8Array, atMs: number): void {
     if (this.size === this.#table.capacity) this.#grow();
     this.#put(id, atMs);

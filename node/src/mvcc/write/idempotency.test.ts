@@ -38,7 +38,10 @@ interface Timed {
   readonly atMs: number;
 }
 
-/** Applies commands in one batch. @returns their results */
+/**
+ * Applies commands in one batch.
+ * @returns their results
+ */
 function applyAt(state: StateMachine, ...commands: readonly Timed[]): readonly unknown[] {
   const first = state.summary.appliedIndex + 1;
   const entries = commands.map(({ command, atMs }, at) => {

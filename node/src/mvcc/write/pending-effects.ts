@@ -265,7 +265,10 @@ export class PendingEffects implements StateView, EffectSink {
     if (waits) this.#scansSinceTombstone = null;
   }
 
-  /** Reads a large value from the engine, not from pending writes. @throws StorageError CORRUPT */
+  /**
+   * Reads a large value from the engine, not from pending writes.
+   * @throws StorageError CORRUPT
+   */
   detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array {
     const [value] = this.#engine.getMany([valueKey(key, modRevision)]);
     if (value !== undefined) return value;
@@ -633,7 +636,10 @@ export class PendingEffects implements StateView, EffectSink {
     this.#segment.advance(this.stats);
   }
 
-  /** Puts a large value into a row of its own, where it stays. @returns the record to store */
+  /**
+   * Puts a large value into a row of its own, where it stays.
+   * @returns the record to store
+   */
   #detachLarge(key: Uint8Array, record: KvRecord): StoredRecord {
     if (record.value.length <= ATTACHED_VALUE_BYTES_MAX) return record;
     this.#batch.put(valueKey(key, record.modRevision), record.value);

@@ -98,7 +98,10 @@ export class PendingIdempotency {
     return this.#index.find(id);
   }
 
-  /** Adds a record at the leader's timestamp. @returns the encoded record, for hashing */
+  /**
+   * Adds a record at the leader's timestamp.
+   * @returns the encoded record, for hashing
+   */
   add(
     mark: IdempotencyMark & { readonly atMs?: number },
     result: CommandResult,
@@ -160,7 +163,10 @@ export class PendingIdempotency {
     }
   }
 
-  /** Reads the oldest idempotency record from the engine. @throws StorageError CORRUPT */
+  /**
+   * Reads the oldest idempotency record from the engine.
+   * @throws StorageError CORRUPT
+   */
   #readOldest(): IdempotencyRecord {
     const { first } = this.#index;
     const { path } = this.#engine;
@@ -174,7 +180,10 @@ export class PendingIdempotency {
   }
 }
 
-/** Loads the index of idempotency records. @throws StorageError CORRUPT if one is missing */
+/**
+ * Loads the index of idempotency records.
+ * @throws StorageError CORRUPT if one is missing
+ */
 function load(
   engine: Engine,
   { first, next }: IdempotencyStats,

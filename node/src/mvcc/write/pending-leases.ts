@@ -67,7 +67,10 @@ export class PendingLeases {
     return lease;
   }
 
-  /** Yields the lease's stored keys and their records. @param rowsMax rows read at a time */
+  /**
+   * Yields the lease's stored keys and their records.
+   * @param rowsMax rows read at a time
+   */
   *keysOf(
     id: bigint,
     rowsMax: number,

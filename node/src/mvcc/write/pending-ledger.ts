@@ -15,7 +15,10 @@ export class PendingLedger {
   readonly #batch: EngineBatch;
   #parts: readonly PreparedPart[];
 
-  /** Loads the prepared parts, whose size is bounded. @throws StorageError CORRUPT */
+  /**
+   * Loads the prepared parts, whose size is bounded.
+   * @throws StorageError CORRUPT
+   */
   constructor(engine: Engine, batch: EngineBatch) {
     this.#batch = batch;
     const parts: PreparedPart[] = [];
@@ -45,7 +48,10 @@ export class PendingLedger {
     this.#parts = this.#parts.filter((one) => one.id !== id);
   }
 
-  /** Queues a decision. @returns its row */
+  /**
+   * Queues a decision.
+   * @returns its row
+   */
   enqueue(shard: number, queued: QueuedDecision): Uint8Array {
     const row = encodeDecision(queued);
     this.#batch.put(decisionKey(shard, queued.revision), row);

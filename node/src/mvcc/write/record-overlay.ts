@@ -170,13 +170,19 @@ export class RecordOverlay {
   /** The last key that was looked up, cached because it's usually changed next. */
   #last: KnownRecord | null = null;
 
-  /** Creates the in-memory layer of records. @param cacheBytes its cache size for recent writes */
+  /**
+   * Creates the in-memory layer of records.
+   * @param cacheBytes its cache size for recent writes
+   */
   constructor(cacheBytes: number, secret: HashSecret) {
     this.#cache = new RecordCache(cacheBytes);
     this.#secret = secret;
   }
 
-  /** Looks up a key's record in memory. @returns undefined if it must be read from the engine */
+  /**
+   * Looks up a key's record in memory.
+   * @returns undefined if it must be read from the engine
+   */
   find(key: Uint8Array): KnownRecord | undefined {
     if (this.#last?.key === key) return this.#last;
     const hash = keyedHash(this.#secret, key);

@@ -18,7 +18,10 @@ function invalid(detail: string): ConfigurationPlan {
   return { type: "invalid", detail };
 }
 
-/** Plans a membership change. @param index its log index, which is also a new member's ID */
+/**
+ * Plans a membership change.
+ * @param index its log index, which is also a new member's ID
+ */
 export function planConfiguration(
   current: Configuration,
   change: MembershipChange,

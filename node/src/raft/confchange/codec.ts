@@ -76,7 +76,10 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return encode(configurationFormat, configuration);
 }
 
-/** Decodes a membership. @throws DecodeError on a bad version, role or order, or extra bytes */
+/**
+ * Decodes a membership.
+ * @throws DecodeError on a bad version, role or order, or extra bytes
+ */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   return decode(configurationFormat, bytes);
 }

@@ -21,7 +21,10 @@ export class EntryCache {
     return this.#entries[this.#head]?.index ?? null;
   }
 
-  /** Appends an entry to the cache. @throws InvariantViolation if that would leave a gap */
+  /**
+   * Appends an entry to the cache.
+   * @throws InvariantViolation if that would leave a gap
+   */
   push(entry: Entry): void {
     const last = this.#entries.length > this.#head ? this.#entries.at(-1) : undefined;
     assertInvariant(

@@ -10,7 +10,10 @@ import type { LineageReport, LinkedEpoch } from "../ports.ts";
 /** Maximum number of epochs in a lineage. As many again are kept of leaders that wrote nothing. */
 export const EPOCHS_MAX = 64;
 
-/** Returns the epochs of a log that ends in `term`, oldest first. @param known sorted by term */
+/**
+ * Returns the epochs of a log that ends in `term`, oldest first.
+ * @param known sorted by term
+ */
 export function epochsUpTo(known: readonly LinkedEpoch[], term: number): readonly LinkedEpoch[] {
   const chain: LinkedEpoch[] = [];
   for (const epoch of known.toReversed()) {
@@ -19,7 +22,10 @@ export function epochsUpTo(known: readonly LinkedEpoch[], term: number): readonl
   return chain.slice(0, EPOCHS_MAX).reverse();
 }
 
-/** Adds epochs, which replace those of the same terms. @returns `known` if it has them all */
+/**
+ * Adds epochs, which replace those of the same terms.
+ * @returns `known` if it has them all
+ */
 export function withEpochs(
   known: readonly LinkedEpoch[],
   added: readonly LinkedEpoch[],

@@ -18,7 +18,10 @@ function members(voters: number, learners = 0): Configuration {
   };
 }
 
-/** Compares members' state hashes. @param copies members with an unverified snapshot */
+/**
+ * Compares members' state hashes.
+ * @param copies members with an unverified snapshot
+ */
 function compare(
   configuration: Configuration,
   hashes: readonly (number | null)[],

@@ -33,7 +33,10 @@ export interface SettingsPlan {
   readonly pending: readonly PendingChange[];
 }
 
-/** Lists which members need each encryption key. @param ids the keys in the leader's key ring */
+/**
+ * Lists which members need each encryption key.
+ * @param ids the keys in the leader's key ring
+ */
 export function needsOfKeys(facts: SettingsFacts, ids: readonly string[]): readonly KeyNeed[] {
   const { settings } = facts;
   const members = allMembers(facts);
@@ -68,7 +71,8 @@ interface Planned<T> {
 
 /**
  * Returns the feature version that a node announces. An administrator's limit keeps the cluster
- * from raising its version, but can't lower it. @param limit 0 for none
+ * from raising its version, but can't lower it.
+ * @param limit 0 for none
  */
 export function offeredVersion(supported: number, limit: number, now: ClusterSettings): number {
   return limit === 0 ? supported : Math.min(supported, Math.max(limit, now.featureVersion));

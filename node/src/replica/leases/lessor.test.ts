@@ -83,7 +83,10 @@ class Leader {
     }
   }
 
-  /** Advances the clock to `toMs`. @returns the leases whose expiry was proposed by then */
+  /**
+   * Advances the clock to `toMs`.
+   * @returns the leases whose expiry was proposed by then
+   */
   async run(toMs: number): Promise<readonly bigint[]> {
     const before = this.proposed.length;
     for (; this.nowMs < toMs; this.nowMs += 50) {

@@ -5,7 +5,10 @@ import { LeaseTimers } from "./timers.ts";
 
 const PAUSE_MS = 1000;
 
-/** Lets time pass in steps of 50 ms. @returns when each lease expired */
+/**
+ * Lets time pass in steps of 50 ms.
+ * @returns when each lease expired
+ */
 function run(
   timers: LeaseTimers,
   fromMs: number,

@@ -33,7 +33,10 @@ export class LeaseTimers {
   #elapsedMs = 0;
   #lastMs: number;
 
-  /** Creates lease timers. @param pauseMs the most that one clock reading can advance them */
+  /**
+   * Creates lease timers.
+   * @param pauseMs the most that one clock reading can advance them
+   */
   constructor(nowMs: number, pauseMs: number) {
     this.#lastMs = nowMs;
     this.#pauseMs = pauseMs;
@@ -65,7 +68,10 @@ export class LeaseTimers {
     this.#lastMs = nowMs;
   }
 
-  /** Starts a lease's timer. @param fromMs when the TTL starts, on the timers' clock */
+  /**
+   * Starts a lease's timer.
+   * @param fromMs when the TTL starts, on the timers' clock
+   */
   begin(
     lease: bigint,
     { ttlMs, grantedAt, owner = "" }: Pick<Timer, "ttlMs" | "grantedAt"> & { owner?: string },
@@ -86,7 +92,10 @@ export class LeaseTimers {
     if (timer.slot !== null) this.#remove(lease, timer.slot);
   }
 
-  /** Renews a lease. @returns its full TTL, or 0 if it doesn't exist or has expired */
+  /**
+   * Renews a lease.
+   * @returns its full TTL, or 0 if it doesn't exist or has expired
+   */
   renew(lease: bigint): number {
     const timer = this.#timers.get(lease);
     if (timer === undefined || timer.hasExpired) return 0;

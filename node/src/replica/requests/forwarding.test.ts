@@ -55,7 +55,10 @@ class Bench {
     );
   }
 
-  /** Routes the waiting proposals. @param leaderMs the leader's clock, or null if not sent */
+  /**
+   * Routes the waiting proposals.
+   * @param leaderMs the leader's clock, or null if not sent
+   */
   route(
     leader: NodeId | null,
     term: Term,

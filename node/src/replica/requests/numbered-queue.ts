@@ -12,7 +12,10 @@ export class NumberedQueue<T extends object> {
   #head = 0;
   #size = 0;
 
-  /** Creates an empty queue of consecutively numbered items. @param first the first number */
+  /**
+   * Creates an empty queue of consecutively numbered items.
+   * @param first the first number
+   */
   constructor(first: number = 0) {
     this.#first = first;
   }
@@ -27,7 +30,10 @@ export class NumberedQueue<T extends object> {
     return this.#first + this.#items.length;
   }
 
-  /** Appends an item. @returns its number, which is never reused */
+  /**
+   * Appends an item.
+   * @returns its number, which is never reused
+   */
   push(item: T): number {
     const number = this.next;
     this.#items.push(item);

@@ -22,7 +22,10 @@ export type RequestKind = "proposal" | "read" | "admin";
 
 const KINDS: readonly RequestKind[] = ["proposal", "read", "admin"];
 
-/** Builds a request ID. @param count a counter for requests of this kind, starting at 0 */
+/**
+ * Builds a request ID.
+ * @param count a counter for requests of this kind, starting at 0
+ */
 export function toRequestId(kind: RequestKind, count: number): number {
   return count * KINDS.length + KINDS.indexOf(kind);
 }

@@ -65,7 +65,8 @@ export class ProposalTable {
   }
 
   /**
-   * Queues a command. @param encode encodes the command with the given sequence number
+   * Queues a command.
+   * @param encode encodes the command with the given sequence number
    * @param isExempt ignores the limits. The caller must bound such commands itself.
    * @throws ReplicaError OVERLOADED at the limit of count or bytes.
    */
@@ -169,7 +170,10 @@ export class ProposalTable {
     );
   }
 
-  /** Fails proposals past their deadline. @param hasLeader whether a leader is reachable */
+  /**
+   * Fails proposals past their deadline.
+   * @param hasLeader whether a leader is reachable
+   */
   expire(nowMs: number, hasLeader = false): void {
     for (const proposal of this.#pending.values()) {
       const { deadline, routedTerm } = proposal;

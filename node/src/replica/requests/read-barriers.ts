@@ -104,7 +104,10 @@ export class ReadBarriers implements PendingRequests {
     return this.#age.ageMs(nowMs);
   }
 
-  /** Waits for a read barrier. @throws ReplicaError OVERLOADED if too many reads are waiting */
+  /**
+   * Waits for a read barrier.
+   * @throws ReplicaError OVERLOADED if too many reads are waiting
+   */
   wait(deadline: Deadline): Promise<LogIndex> {
     if (this.#waiting >= this.#readsMax) {
       const detail = `${this.#waiting} reads wait on this node (limit ${this.#readsMax})`;

@@ -13,7 +13,10 @@ export class CatchingUp {
   readonly #activeAtMs = new Map<NodeId, number>();
   readonly #gapMax: number;
 
-  /** Creates the tracker. @param gapMax how many entries a caught-up follower may lag behind */
+  /**
+   * Creates the tracker.
+   * @param gapMax how many entries a caught-up follower may lag behind
+   */
   constructor(gapMax: number) {
     this.#gapMax = gapMax;
   }

@@ -17,7 +17,10 @@ export interface LoginRenewals {
   readonly intervalMs: number;
   /** Whether there are users, or this node doesn't know yet. */
   hasUsers(): boolean;
-  /** Returns a page of renewals. @param cursor from the previous page; empty for the first */
+  /**
+   * Returns a page of renewals.
+   * @param cursor from the previous page; empty for the first
+   */
   since(cursor: string): RenewalPage;
   merge(renewals: readonly Renewal[]): void;
 }

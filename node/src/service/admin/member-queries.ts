@@ -56,14 +56,20 @@ interface ReportDefinition<Request, Entry>
   readonly describe: (node: AdminPort, request: Request) => Entry;
 }
 
-/** Sends a query. The caller must be authorized already. @throws Error as `PeerQueries.send` */
+/**
+ * Sends a query. The caller must be authorized already.
+ * @throws Error as `PeerQueries.send`
+ */
 export type Query<Request, Response> = (
   to: NodeId,
   request: Request,
   deadline: Deadline,
 ) => Promise<Response>;
 
-/** Collects a report. This node's entry is first. @throws ApiError FORBIDDEN without `admin` */
+/**
+ * Collects a report. This node's entry is first.
+ * @throws ApiError FORBIDDEN without `admin`
+ */
 export type ReportQuery<Request, Entry> = (
   context: Context,
   scope: Scope,

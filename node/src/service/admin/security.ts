@@ -57,7 +57,10 @@ function rotationOf(status: ReplicaStatus | undefined): Pick<ValueEncryption, "e
   return { encryption: { keys, reencryptedKeys, historyRevision, ...stuck } };
 }
 
-/** Reports which key encrypts values, and any rotation. @param status undefined if no replica */
+/**
+ * Reports which key encrypts values, and any rotation.
+ * @param status undefined if no replica
+ */
 export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncryption {
   return {
     keys: status?.state.keys ?? 0,

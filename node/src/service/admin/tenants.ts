@@ -91,7 +91,10 @@ export class Tenants {
     });
   }
 
-  /** Returns the tenants, and each member's numbers. @throws ApiError FORBIDDEN without `admin` */
+  /**
+   * Returns the tenants, and each member's numbers.
+   * @throws ApiError FORBIDDEN without `admin`
+   */
   async report(context: Context, scope: Scope): Promise<ClusterTenants> {
     const report = await this.#members(context, scope, null);
     return { tenants: this.#all, ...report };

@@ -335,7 +335,10 @@ export class AdmittedCall {
     this.#grantedTo = this.identity;
   }
 
-  /** Rechecks the client's permissions before more of its response is sent. @throws ApiError */
+  /**
+   * Rechecks the client's permissions before more of its response is sent.
+   * @throws ApiError
+   */
   authorizeResponse(): void {
     if (this.identify() === this.#grantedTo || this.#permissions.length === 0) return;
     this.#shared.gate.check(this.context(0), this.#permissions);
@@ -366,7 +369,10 @@ export class AdmittedCall {
     return true;
   }
 
-  /** Reserves memory for received bytes, until `finish`. @throws ApiError OVERLOADED */
+  /**
+   * Reserves memory for received bytes, until `finish`.
+   * @throws ApiError OVERLOADED
+   */
   holdRequest(bytes: number): void {
     if (!this.tryHoldRequest(bytes)) throw this.#shared.memory.uploads.exhausted(this.owner);
   }
@@ -388,7 +394,10 @@ export class AdmittedCall {
     this.#track();
   }
 
-  /** Reserves memory for a response, until `releaseResponse`. @throws ApiError OVERLOADED */
+  /**
+   * Reserves memory for a response, until `releaseResponse`.
+   * @throws ApiError OVERLOADED
+   */
   holdResponse(bytes: number): void {
     if (!this.tryHoldResponse(bytes)) throw this.#shared.memory.responses.exhausted(this.owner);
   }
@@ -427,7 +436,10 @@ export class AdmittedCall {
     return paced?.then(() => this.#receive(bytes)) ?? this.#receive(bytes);
   }
 
-  /** Admits a compressed request again, with its real size. @throws ApiError OVERLOADED */
+  /**
+   * Admits a compressed request again, with its real size.
+   * @throws ApiError OVERLOADED
+   */
   nextInflated(bytes: number): Promise<void> | undefined {
     this.holdRequest(bytes);
     this.#shared.queue.endRequest(this.#lane(), this.#cancellation);
@@ -496,7 +508,10 @@ export class AdmittedCall {
     return login;
   }
 
-  /** Verifies a token that was sent in place of a password. @throws as `Gate.authenticate` */
+  /**
+   * Verifies a token that was sent in place of a password.
+   * @throws as `Gate.authenticate`
+   */
   async logInWithToken(token: string): Promise<Identity> {
     const { authorizer, clients, queue } = this.#shared;
     const turn = this.isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;

@@ -29,7 +29,10 @@ export class VerificationQueue {
     return this.#isServing || this.#spent.waitMs() > 0;
   }
 
-  /** Records a verification's duration. @param isUseful whether the token grants anything */
+  /**
+   * Records a verification's duration.
+   * @param isUseful whether the token grants anything
+   */
   charge(address: string, ms: number, isUseful: boolean): void {
     this.#spent.add(ms);
     if (isUseful) this.#failed.delete(address);

@@ -120,7 +120,10 @@ export function checkTransaction(transaction: ClientTransaction, limits: LimitsC
   return parts;
 }
 
-/** Caps a transaction's write count × range operation count. @throws ApiError BATCH_TOO_LARGE */
+/**
+ * Caps a transaction's write count × range operation count.
+ * @throws ApiError BATCH_TOO_LARGE
+ */
 function checkPairs(transaction: ClientTransaction): void {
   const operations = allOperations(transaction);
   const writes = operations.filter(({ type }) => type === "put" || type === "delete").length;

@@ -73,7 +73,10 @@ export class Namespace {
     return start.length === 0 ? this.#first : this.prefixed(start);
   }
 
-  /** Translates the end of a range, which is empty if it's open. @throws ApiError KEY_TOO_LARGE */
+  /**
+   * Translates the end of a range, which is empty if it's open.
+   * @throws ApiError KEY_TOO_LARGE
+   */
   toEnd(end: Uint8Array, limits: LimitsConfig): Uint8Array {
     checkKeyLength(end, limits, this.prefix.length);
     return end.length === 0 ? this.#end : this.prefixed(end);

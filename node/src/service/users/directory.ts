@@ -212,7 +212,10 @@ export function isSameRange(one: KeySpan, other: KeySpan): boolean {
   return Buffer.compare(one.end, other.end) === 0;
 }
 
-/** Adds or replaces a user. @throws ApiError INVALID_PARAMETER, ROLE_NOT_FOUND, TOO_MANY_USERS */
+/**
+ * Adds or replaces a user.
+ * @throws ApiError INVALID_PARAMETER, ROLE_NOT_FOUND, TOO_MANY_USERS
+ */
 export function withUser(directory: Directory, user: StoredUser): Directory {
   const roles = [...new Set(user.roles)];
   checkLimit(roles.length, ROLES_PER_USER_MAX, "roles for a user");
@@ -248,7 +251,10 @@ export function withRole(directory: Directory, role: StoredRole): Directory {
   return { ...directory, roles: withEntry(directory.roles, { ...role, permissions }) };
 }
 
-/** Deletes a role, and revokes it from all users. @throws ApiError ROLE_NOT_FOUND */
+/**
+ * Deletes a role, and revokes it from all users.
+ * @throws ApiError ROLE_NOT_FOUND
+ */
 export function withoutRole(directory: Directory, name: string): Directory {
   const role = getRole(directory, name);
   return {

@@ -116,7 +116,10 @@ export class UserSync {
     this.#stopTimer?.();
   }
 
-  /** Returns the users and roles after all acknowledged changes. @throws ApiError, ReplicaError */
+  /**
+   * Returns the users and roles after all acknowledged changes.
+   * @throws ApiError, ReplicaError
+   */
   async current(deadline: Deadline): Promise<UsersCopy> {
     const { node } = this.#options;
     const replica = requireServing(node, node.replica());
@@ -163,7 +166,10 @@ export class UserSync {
     }
   }
 
-  /** Makes all members of this node's shard load the users. @throws if one of them doesn't */
+  /**
+   * Makes all members of this node's shard load the users.
+   * @throws if one of them doesn't
+   */
   async #reloadShard(deadline: Deadline): Promise<null> {
     const { node } = this.#options;
     const replica = requireServing(node, node.replica());
@@ -214,7 +220,11 @@ export class UserSync {
     return copy;
   }
 
-  /** Decrypts the users. @param sealed null if they're `known` @throws ApiError VALUE_UNREADABLE */
+  /**
+   * Decrypts the users.
+   * @param sealed null if they're `known`
+   * @throws ApiError VALUE_UNREADABLE
+   */
   #open(version: number, sealed: Uint8Array | null, known: UsersCopy | null): UsersCopy {
     if (sealed === null && known !== null) return { ...known, version };
     if (!sealed?.length) return { version, tag: NOTHING, directory: EMPTY_DIRECTORY };

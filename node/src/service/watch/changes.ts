@@ -82,7 +82,10 @@ export class Change {
     return this.type === "put" && this.previousRevision === 0;
   }
 
-  /** Returns the key after the change, or null if deleted. @throws ApiError REVISION_COMPACTED */
+  /**
+   * Returns the key after the change, or null if deleted.
+   * @throws ApiError REVISION_COMPACTED
+   */
   async current(): Promise<KeyOfRange | null> {
     if (this.type === "delete") return null;
     const found = await this.#at(this.revision);

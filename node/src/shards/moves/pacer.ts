@@ -31,7 +31,10 @@ export class WritePacer {
     this.#runtime = runtime;
   }
 
-  /** Records a batch of a move. @param isCurrent whether it has reached the latest change */
+  /**
+   * Records a batch of a move.
+   * @param isCurrent whether it has reached the latest change
+   */
   onBatch(range: Interval, isCurrent: boolean): void {
     this.#behind = isCurrent ? 0 : this.#behind + 1;
     if (this.#paced === null && this.#behind < BEHIND_BATCHES) return;
@@ -51,7 +54,10 @@ export class WritePacer {
     return this.#paced !== null;
   }
 
-  /** Waits until a write may go on. @throws ReplicaError OVERLOADED at the deadline */
+  /**
+   * Waits until a write may go on.
+   * @throws ReplicaError OVERLOADED at the deadline
+   */
   async admit(command: Command, deadline: Deadline): Promise<void> {
     const part = command.type === "shard" && "part" in command.step ? command.step.part : null;
     const intervals = part === null ? intervalsOf(command) : locksOf(part).written;

@@ -67,7 +67,8 @@ function routerOf(store: ShardedStore, afterRead: () => void): Router {
 
 /**
  * Executes a write. With `afterRead`, it makes only one attempt, and otherwise two, because a missing
- * lease is confirmed. @returns null if it must be repeated
+ * lease is confirmed.
+ * @returns null if it must be repeated
  */
 async function attempt(
   store: ShardedStore,

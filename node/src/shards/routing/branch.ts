@@ -81,7 +81,10 @@ class Rejected extends Error {
   }
 }
 
-/** Evaluates a write at a snapshot. @returns its branch, or why it fails */
+/**
+ * Evaluates a write at a snapshot.
+ * @returns its branch, or why it fails
+ */
 export async function chooseBranch(
   command: SpanningCommand,
   snapshot: Snapshot,

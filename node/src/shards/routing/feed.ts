@@ -53,7 +53,10 @@ export class Feed {
     return floor > this.#floor || this.#shards.some((shard) => !shards.includes(shard));
   }
 
-  /** Reads watch events from the shards and merges them. @param from must not be in the future */
+  /**
+   * Reads watch events from the shards and merges them.
+   * @param from must not be in the future
+   */
   async events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
     if (from.revision < this.#floor)
       return { type: "compacted", revision: toRevision(this.#floor) };

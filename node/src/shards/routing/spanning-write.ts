@@ -144,7 +144,8 @@ export class SpanningWrite {
 
   /**
    * Aborts an attempt once its branch is outdated. Otherwise each loser of a compare-and-swap would
-   * wait for its locks only to fail. @returns a function that stops the checks
+   * wait for its locks only to fail.
+   * @returns a function that stops the checks
    */
   #abortIfOutdated(attempt: Attempt, branch: Branch): () => void {
     const { runtime } = this.#router.options;
@@ -286,7 +287,10 @@ export class SpanningWrite {
     return true;
   }
 
-  /** Waits before the next attempt. @throws ReplicaError DEADLINE_EXCEEDED */
+  /**
+   * Waits before the next attempt.
+   * @throws ReplicaError DEADLINE_EXCEEDED
+   */
   async backOff(): Promise<void> {
     const { runtime } = this.#router.options;
     if (this.#request.deadline.hasPassed) {
@@ -359,7 +363,8 @@ function leasedPutsOf(writes: Branch["writes"]): readonly LeasedKey[] {
 
 /**
  * Builds the command that commits a write, from the votes of all other shards. Shard 0's part gets
- * what they have left of the write's limits. @returns null if they have exceeded its range limits
+ * what they have left of the write's limits.
+ * @returns null if they have exceeded its range limits
  */
 function toCommit(branch: Branch, { id, snapshot, parts, votes }: Tally): ShardStep | null {
   const { result } = branch;

@@ -5,7 +5,10 @@ import { firstShardState, NO_MAP, type ShardState, type Tenure } from "../../kv/
 import { ShardClient } from "../rpc/shard-client.ts";
 import { removalFloor } from "./topology.ts";
 
-/** Returns a shard state with this map version. @param clusters one letter for each shard */
+/**
+ * Returns a shard state with this map version.
+ * @param clusters one letter for each shard
+ */
 function stateWith(version: number, clusters: string, floor: number): ShardState {
   const shards = [...clusters].map(
     (clusterId) => ({ clusterId, members: [], phase: "active" }) as const,

@@ -81,7 +81,10 @@ export class Topology {
     return !this.shards.includes(this.own);
   }
 
-  /** The client for shard 0. @throws ReplicaError NOT_BOOTSTRAPPED */
+  /**
+   * The client for shard 0.
+   * @throws ReplicaError NOT_BOOTSTRAPPED
+   */
   get home(): ShardClient {
     const [home] = this.shards;
     if (home !== undefined) return home;

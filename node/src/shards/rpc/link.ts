@@ -116,7 +116,10 @@ export class Link {
     void this.#connect();
   }
 
-  /** Calls the remote shard. @throws CallError, with OUTCOME_UNKNOWN for an unanswered write */
+  /**
+   * Calls the remote shard.
+   * @throws CallError, with OUTCOME_UNKNOWN for an unanswered write
+   */
   call<M extends Method>(
     method: M,
     request: RequestOf<M>,

@@ -111,7 +111,10 @@ export class Backups {
     throw ended();
   }
 
-  /** Waits for a task. @returns null if the pause ends first, which leaves time for a retry */
+  /**
+   * Waits for a task.
+   * @returns null if the pause ends first, which leaves time for a retry
+   */
   async #whilePaused<T>(revision: number, task: Promise<T>): Promise<T | null> {
     const { home, changed } = this.#topology;
     let result: T | null = null;
@@ -146,7 +149,10 @@ function busy(): ReplicaError {
   return new ReplicaError("OVERLOADED", "another backup is starting");
 }
 
-/** Ends a shard's write pause for a backup. @returns whether the pause was surely still active */
+/**
+ * Ends a shard's write pause for a backup.
+ * @returns whether the pause was surely still active
+ */
 async function resume(shard: ShardClient, revision: number): Promise<boolean> {
   const result = await shard.step({ type: "resume", revision }).catch(tolerate);
   return result?.type === "settings";

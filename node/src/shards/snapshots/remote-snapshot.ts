@@ -14,7 +14,10 @@ export class RemoteSnapshot {
   readonly #minIndex: number;
   #sequence = 0;
 
-  /** Picks a member of a shard to back up. @param pause the revision at which writes paused */
+  /**
+   * Picks a member of a shard to back up.
+   * @param pause the revision at which writes paused
+   */
   constructor(runtime: Runtime, shard: ShardClient, pause: number) {
     this.#runtime = runtime;
     this.#shard = shard;
@@ -29,7 +32,10 @@ export class RemoteSnapshot {
     return this.#call("openSnapshot", this.#pause, deadline);
   }
 
-  /** The next chunk, or null after the last. @throws ReplicaError SHARD_UNAVAILABLE, OVERLOADED */
+  /**
+   * The next chunk, or null after the last.
+   * @throws ReplicaError SHARD_UNAVAILABLE, OVERLOADED
+   */
   next(): Promise<Uint8Array | null> {
     const request = { pause: this.#pause, sequence: this.#sequence };
     this.#sequence += 1;

@@ -21,7 +21,10 @@ export class CorruptionRecord {
   /** The log index of the installed snapshot, or null once a hash check has verified its data. */
   #copiedIndex: LogIndex | null;
 
-  /** Loads a member's corruption record. @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
+  /**
+   * Loads a member's corruption record.
+   * @throws StorageError CORRUPT or UNSUPPORTED_FORMAT
+   */
   constructor(files: Files, member: string) {
     this.#files = files;
     this.#member = member;

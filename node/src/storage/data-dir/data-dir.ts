@@ -95,7 +95,10 @@ export class DataDir {
     return this.#identity?.incarnation ?? this.#blankIncarnation;
   }
 
-  /** Creates a one-node cluster from this blank node. @throws StorageError ALREADY_BOOTSTRAPPED */
+  /**
+   * Creates a one-node cluster from this blank node.
+   * @throws StorageError ALREADY_BOOTSTRAPPED
+   */
   bootstrap(addresses: BootstrapAddresses): Identity {
     this.#assertBlank();
     const request = { ...this.#newCluster(addresses), log: this.#logOptions() };

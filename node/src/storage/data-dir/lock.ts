@@ -20,7 +20,10 @@ export interface DirectoryLock {
 /** References to the held locks, because a garbage-collected database releases its lock. */
 const held = new Set<DatabaseSync>();
 
-/** Locks a data directory. @throws StorageError LOCKED if it's already locked, IO, DISK_FULL */
+/**
+ * Locks a data directory.
+ * @throws StorageError LOCKED if it's already locked, IO, DISK_FULL
+ */
 export function lockDirectory(directory: string): DirectoryLock {
   const path = `${directory}/${LOCK_FILE}`;
   const database = openLockFile(path);

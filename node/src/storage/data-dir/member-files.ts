@@ -77,7 +77,10 @@ export function createMember(files: Files, root: string, made: NewMember): void 
   finishMember(files, root, made);
 }
 
-/** Starts creating a member. @returns an empty directory for the state, until `finishMember` */
+/**
+ * Starts creating a member.
+ * @returns an empty directory for the state, until `finishMember`
+ */
 export function beginMember(files: Files, root: string): string {
   const unfinished = `${root}/${UNFINISHED_MEMBER_DIRECTORY}`;
   files.removeTree(unfinished);
@@ -104,7 +107,10 @@ export function finishMember(files: Files, root: string, made: NewMember): void 
   files.syncDirectory(root);
 }
 
-/** Reads identity.json. @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
+/**
+ * Reads identity.json.
+ * @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION
+ */
 export function readMember(files: Files, member: string): MemberRecord {
   return readJson(files, `${member}/identity.json`, (fields) => {
     checkGroup(`${member}/identity.json`, count(fields, "group"));
@@ -120,7 +126,10 @@ export function readMember(files: Files, member: string): MemberRecord {
   });
 }
 
-/** Reads the CURRENT file. @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
+/**
+ * Reads the CURRENT file.
+ * @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION
+ */
 export function readCurrent(files: Files, member: string): CurrentState {
   return readJson(files, `${member}/CURRENT`, (fields) => {
     const state = text(fields, "state");
@@ -159,7 +168,10 @@ export function writeDivergence(files: Files, member: string, divergence: Diverg
   writeJson(files, `${member}/DIVERGED`, { format: FORMAT, ...divergence });
 }
 
-/** Reads the index of an unverified snapshot. @throws StorageError CORRUPT, UNSUPPORTED_FORMAT */
+/**
+ * Reads the index of an unverified snapshot.
+ * @throws StorageError CORRUPT, UNSUPPORTED_FORMAT
+ */
 export function readCopiedIndex(files: Files, member: string): LogIndex | null {
   const path = `${member}/COPIED`;
   if (!files.exists(path)) return null;
@@ -175,7 +187,10 @@ export function removeCopiedIndex(files: Files, member: string): void {
   files.unlink(`${member}/COPIED`);
 }
 
-/** Reads a member's lineage, which is empty without a file. @throws as `readDivergence` */
+/**
+ * Reads a member's lineage, which is empty without a file.
+ * @throws as `readDivergence`
+ */
 export function readLineage(files: Files, member: string): LineageRecord {
   const path = `${member}/LINEAGE`;
   if (!files.exists(path)) return { epochs: [], rollback: null };

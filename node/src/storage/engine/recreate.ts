@@ -25,7 +25,11 @@ export async function recreateEngine(path: string): Promise<Engine> {
   return engine;
 }
 
-/** Opens an engine after a crash. @returns null if there is none. @throws StorageError */
+/**
+ * Opens an engine after a crash.
+ * @returns null if there is none.
+ * @throws StorageError
+ */
 export async function reopenEngine(path: string): Promise<Engine | null> {
   if (!realFiles.exists(`${path}/${CURRENT}`)) return null;
   removeUnprovenLog(realFiles, path);

@@ -22,7 +22,10 @@ export class RocksBatch implements EngineBatch {
   readonly canDeleteRange: boolean;
   readonly #records: Records;
 
-  /** Creates a write batch. @param native our C++ add-on, or null for the slower npm binding */
+  /**
+   * Creates a write batch.
+   * @param native our C++ add-on, or null for the slower npm binding
+   */
   constructor(native: StorageAddon | null) {
     this.canDeleteRange = native !== null;
     this.#records = native === null ? createBindingRecords() : new PackedRecords(native);
@@ -45,7 +48,10 @@ export class RocksBatch implements EngineBatch {
     this.#add(types.merge, key, ONE);
   }
 
-  /** Writes the batch to the database. @throws RocksDB's own errors */
+  /**
+   * Writes the batch to the database.
+   * @throws RocksDB's own errors
+   */
   writeTo(database: DatabaseContext, options: WriteOptions): void {
     this.#records.write(database, options, this.operations);
   }

@@ -25,7 +25,10 @@ export interface RocksReads {
   iterate(range: EngineRange): RawIterator;
 }
 
-/** Creates RocksDB's read functions. @param native our C++ add-on, or null for the npm binding */
+/**
+ * Creates RocksDB's read functions.
+ * @param native our C++ add-on, or null for the npm binding
+ */
 export function createReads(context: DatabaseContext, native: StorageAddon | null): RocksReads {
   if (native === null) {
     return {

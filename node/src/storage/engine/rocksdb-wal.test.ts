@@ -59,7 +59,10 @@ class Writer {
     }
   }
 
-  /** Fills one log and starts the next. @returns the first log's size 20 entries before its end */
+  /**
+   * Fills one log and starts the next.
+   * @returns the first log's size 20 entries before its end
+   */
   reachSecondLog(): number {
     const sizes: number[] = [];
     while (logsIn(this.#member).length === 1) {
@@ -92,7 +95,10 @@ function cutPower(member: string, olderLogBytes: number): string {
   return after;
 }
 
-/** Opens the state after a crash. @returns its applied index */
+/**
+ * Opens the state after a crash.
+ * @returns its applied index
+ */
 async function appliedIn(member: string): Promise<number> {
   const engine = await open(member);
   try {

@@ -100,7 +100,10 @@ function encodeEnd({ log, bytes }: LogEnd): Uint8Array {
   return new ByteWriter(RECORD_BYTES).raw(fields).u32(crc32(fields)).finish();
 }
 
-/** Decodes a record. @returns null if it was never written, or only partly written */
+/**
+ * Decodes a record.
+ * @returns null if it was never written, or only partly written
+ */
 function decodeEnd(record: Uint8Array): LogEnd | null {
   const reader = new ByteReader(record);
   const fields = reader.raw(RECORD_BYTES - 4);

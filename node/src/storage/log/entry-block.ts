@@ -30,7 +30,10 @@ export function packedBytes(entries: readonly Entry[]): number {
   return bytes;
 }
 
-/** Packs entries into a buffer of `packedBytes`. @throws RangeError if they aren't contiguous */
+/**
+ * Packs entries into a buffer of `packedBytes`.
+ * @throws RangeError if they aren't contiguous
+ */
 export function writeEntries(bytes: Uint8Array, entries: readonly Entry[]): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let expected: number | undefined;
@@ -49,7 +52,10 @@ export function writeEntries(bytes: Uint8Array, entries: readonly Entry[]): void
   }
 }
 
-/** Unpacks a block. Each entry's `data` is a view of the block's bytes. @throws DecodeError */
+/**
+ * Unpacks a block. Each entry's `data` is a view of the block's bytes.
+ * @throws DecodeError
+ */
 export function unpackEntries(block: EntryBlock): Entry[] {
   return [...entriesIn([block])];
 }

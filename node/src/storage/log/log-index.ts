@@ -121,7 +121,10 @@ class LogFacts {
   #runs: TermRun[] = [];
   #configurations: Entry[] = [];
 
-  /** Records the terms and configurations of the next block of entries. @throws DecodeError */
+  /**
+   * Records the terms and configurations of the next block of entries.
+   * @throws DecodeError
+   */
   note(block: EntryBlock): void {
     visitEntries(block, ({ index, type, term, start, end }) => {
       if (this.#runs.at(-1)?.term !== term) {

@@ -38,7 +38,10 @@ export interface LogContents {
   readonly tornBytes: number;
 }
 
-/** Reads and verifies the log's segments. @throws StorageError CORRUPT with file and offset */
+/**
+ * Reads and verifies the log's segments.
+ * @throws StorageError CORRUPT with file and offset
+ */
 export function scanSegments(
   files: Files,
   found: readonly FoundSegment[],
@@ -144,7 +147,10 @@ export interface FoundSegments {
   readonly leftovers: readonly string[];
 }
 
-/** Lists the log's segments. @throws StorageError CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY */
+/**
+ * Lists the log's segments.
+ * @throws StorageError CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY
+ */
 export function findSegments(files: Files, directory: string, clusterId: ClusterId): FoundSegments {
   const leftovers: string[] = [];
   const named: { path: string; sequence: number; firstIndex: number }[] = [];

@@ -59,7 +59,10 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   return new ByteWriter(SEGMENT_HEADER_BYTES).raw(fields).u32(crc32(fields)).finish();
 }
 
-/** Decodes a segment's header. @throws StorageError CORRUPT, UNSUPPORTED_FORMAT, NEWER_VERSION */
+/**
+ * Decodes a segment's header.
+ * @throws StorageError CORRUPT, UNSUPPORTED_FORMAT, NEWER_VERSION
+ */
 export function decodeSegmentHeader(bytes: Uint8Array, path: string): SegmentHeader {
   if (bytes.length < SEGMENT_HEADER_BYTES) {
     throw corrupt(path, `only ${bytes.length} bytes of a ${SEGMENT_HEADER_BYTES} byte header`);

@@ -33,7 +33,10 @@ export interface SegmentToScan {
   readonly salt: number;
 }
 
-/** Passes each frame of a log file to `onFrame`. @throws StorageError CORRUPT with path, offset */
+/**
+ * Passes each frame of a log file to `onFrame`.
+ * @throws StorageError CORRUPT with path, offset
+ */
 export function scanSegment(
   segment: SegmentToScan,
   onFrame: (header: FrameHeader, payload: Uint8Array) => void,
@@ -59,7 +62,10 @@ export function scanSegment(
   return { end: position, frames: ordinal, tornBytes: checkTail(segment, position) };
 }
 
-/** Checks what follows the last frame. @returns the size of a torn write there, or 0 */
+/**
+ * Checks what follows the last frame.
+ * @returns the size of a torn write there, or 0
+ */
 function checkTail(segment: SegmentToScan, end: number): number {
   const { bytes, path, salt } = segment;
   const written = lastWrittenByte(bytes, end);

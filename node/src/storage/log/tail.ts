@@ -42,7 +42,10 @@ export interface NextFrame {
   readonly payloadBytes: number;
 }
 
-/** Rejects an append that a correct Raft core would never request. @throws RangeError */
+/**
+ * Rejects an append that a correct Raft core would never request.
+ * @throws RangeError
+ */
 function checkAppend(tail: LogTail, { hardState, firstIndex }: NextFrame): void {
   if (hardState.currentTerm < tail.hardState.currentTerm) {
     const terms = `${hardState.currentTerm} after ${tail.hardState.currentTerm}`;

@@ -235,7 +235,10 @@ async function connectTls(peer: TestPeer): Promise<Socket> {
   );
 }
 
-/** Waits until the other side has closed the socket. @returns all bytes that it sent */
+/**
+ * Waits until the other side has closed the socket.
+ * @returns all bytes that it sent
+ */
 async function untilClosed(t: TestContext, socket: Socket): Promise<Buffer> {
   t.after(() => socket.destroy());
   const chunks: Buffer[] = [];

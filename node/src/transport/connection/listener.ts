@@ -47,7 +47,11 @@ export class PeerListener {
     return this.#pending.size;
   }
 
-  /** Starts listening. @returns the port. @throws Error naming the address if that fails */
+  /**
+   * Starts listening.
+   * @returns the port.
+   * @throws Error naming the address if that fails
+   */
   listen({ host, port }: HostPort): Promise<number> {
     return new Promise((resolve, reject) => {
       const onError = (cause: Error): void => {

@@ -126,7 +126,10 @@ test("a peer that poses as another member loses its heartbeat and snapshot conne
   assert.ok(isConnected(c, 1));
 });
 
-/** Starts a TCP relay to a peer. @param pass forwards the bytes to the peer, or alters them */
+/**
+ * Starts a TCP relay to a peer.
+ * @param pass forwards the bytes to the peer, or alters them
+ */
 async function startRelay(
   t: TestContext,
   peer: TestPeer,

@@ -72,8 +72,8 @@ interface Rejection {
 }
 
 /**
- * Returns why an outbound connection ended during the TLS handshake. @param error null if it closed
- * without an error
+ * Returns why an outbound connection ended during the TLS handshake.
+ * @param error null if it closed without an error
  */
 export function tlsRejection(error: Error | null): Rejection {
   const code = String(Reflect.get(error ?? {}, "code") ?? "");

@@ -22,7 +22,10 @@ export function writeSnapshotBegin(out: SegmentWriter, begin: SnapshotBegin): vo
   beginFormat.write(out.fields, begin);
 }
 
-/** Decodes the frame that begins a snapshot transfer. @throws DecodeError */
+/**
+ * Decodes the frame that begins a snapshot transfer.
+ * @throws DecodeError
+ */
 export function readSnapshotBegin(body: Uint8Array): SnapshotBegin {
   return decode(beginFormat, body);
 }
@@ -32,7 +35,10 @@ export function writeCount(out: SegmentWriter, chunks: number): void {
   out.fields.u32(chunks);
 }
 
-/** Decodes a frame whose body is a 32-bit count. @throws DecodeError */
+/**
+ * Decodes a frame whose body is a 32-bit count.
+ * @throws DecodeError
+ */
 export function readCount(body: Uint8Array): number {
   return decode(u32, body);
 }
@@ -41,7 +47,10 @@ export function writeResult(out: SegmentWriter, accepted: boolean): void {
   flag.write(out.fields, accepted);
 }
 
-/** Decodes the frame with a snapshot transfer's boolean result. @throws DecodeError */
+/**
+ * Decodes the frame with a snapshot transfer's boolean result.
+ * @throws DecodeError
+ */
 export function readResult(body: Uint8Array): boolean {
   return decode(flag, body);
 }

@@ -71,7 +71,10 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#respond(true);
   }
 
-  /** Handles a frame from the sender. @throws DecodeError if it violates the protocol */
+  /**
+   * Handles a frame from the sender.
+   * @throws DecodeError if it violates the protocol
+   */
   onFrame(type: FrameType, body: Uint8Array): void {
     this.#progressMs = this.#options.runtime.monotonicMs();
     if (this.#endSeen) throw new DecodeError(`frame ${type} after the end of a snapshot`);

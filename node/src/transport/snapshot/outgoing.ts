@@ -57,7 +57,10 @@ export class OutgoingSnapshot {
     this.#pump();
   }
 
-  /** Handles a frame from the receiver. @throws DecodeError if it violates the protocol */
+  /**
+   * Handles a frame from the receiver.
+   * @throws DecodeError if it violates the protocol
+   */
   onFrame(type: FrameType, body: Uint8Array): void {
     this.#progressMs = this.#options.runtime.monotonicMs();
     if (type === "snapshotAck") {

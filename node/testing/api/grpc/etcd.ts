@@ -96,7 +96,10 @@ export interface TestEtcd extends AsyncDisposable {
   /** The in-memory node that holds the server's data. */
   readonly node: MemoryNode;
   readonly service: Service;
-  /** Starts a gRPC call. @param grants all permissions by default; null sends no token */
+  /**
+   * Starts a gRPC call.
+   * @param grants all permissions by default; null sends no token
+   */
   call<Request, Response>(
     method: string,
     codecs: readonly [Codec<Request>, Codec<Response>],
@@ -107,7 +110,10 @@ export interface TestEtcd extends AsyncDisposable {
     readonly call: TestEtcd["call"];
     disconnect(): void;
   };
-  /** Sends one request and returns its response. @throws Error with the gRPC status and text */
+  /**
+   * Sends one request and returns its response.
+   * @throws Error with the gRPC status and text
+   */
   ask<Request, Response>(call: TestCall<Request, Response>, request: Request): Promise<Response>;
 }
 
@@ -169,7 +175,10 @@ export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
   };
 }
 
-/** Writes a key through the etcd API. @returns the revision of the write */
+/**
+ * Writes a key through the etcd API.
+ * @returns the revision of the write
+ */
 export async function put(etcd: TestEtcd, key: string, value: string): Promise<bigint> {
   const call = etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]);
   return (await etcd.ask(call, putOf(key, value))).header?.revision ?? 0n;

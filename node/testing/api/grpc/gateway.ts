@@ -19,7 +19,10 @@ export class GatewayClient implements Disposable {
   readonly #pieces: AsyncIterator<Buffer>;
   #pending: Buffer = Buffer.alloc(0);
 
-  /** Connects to the JSON gateway. @param to `host:port`, or an open socket */
+  /**
+   * Connects to the JSON gateway.
+   * @param to `host:port`, or an open socket
+   */
   constructor(to: string | Socket, headers: Headers = {}) {
     this.socket = typeof to === "string" ? connect(Number(to.split(":").at(-1)), "127.0.0.1") : to;
     // Socket errors are thrown to the code that reads the response.
@@ -28,7 +31,10 @@ export class GatewayClient implements Disposable {
     this.#pieces = this.socket[Symbol.asyncIterator]();
   }
 
-  /** Sends a request. @param target a route such as `kv/put`, or a method and a path */
+  /**
+   * Sends a request.
+   * @param target a route such as `kv/put`, or a method and a path
+   */
   send(target: string, body: string | object = ""): this {
     const text = typeof body === "string" ? body : JSON.stringify(body);
     const headers = { host: "etcd", "content-length": Buffer.byteLength(text), ...this.#headers };

@@ -73,7 +73,10 @@ export function makeApi(...flags: readonly string[]): Promise<TestApi> {
   return makeApiWith(flags, null);
 }
 
-/** Creates an HTTP API server. @param certificate null for plain HTTP */
+/**
+ * Creates an HTTP API server.
+ * @param certificate null for plain HTTP
+ */
 export async function makeApiWith(
   flags: readonly string[],
   certificate: CertificateSource | null,

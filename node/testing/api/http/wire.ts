@@ -29,7 +29,10 @@ export class Wire implements AsyncDisposable {
     });
   }
 
-  /** Connects to a server. @param ca the PEM of the server's CA, or null for plain HTTP */
+  /**
+   * Connects to a server.
+   * @param ca the PEM of the server's CA, or null for plain HTTP
+   */
   static async open(address: string, ca: string | null = null): Promise<Wire> {
     const at = { host: "127.0.0.1", port: Number(address.slice(address.lastIndexOf(":") + 1)) };
     const wire = new Wire(ca === null ? connect(at) : connectSecurely({ ...at, ca }));

@@ -15,7 +15,10 @@ export class AbsenceMemory {
     this.#clock = clock;
   }
 
-  /** Records the missing pods. @returns when each was first seen missing, in epoch ms */
+  /**
+   * Records the missing pods.
+   * @returns when each was first seen missing, in epoch ms
+   */
   note(cluster: ObjectKey, missing: readonly string[]): ReadonlyMap<string, number> {
     const now = this.#clock.now();
     const before = this.#byCluster.get(keyOf(cluster));

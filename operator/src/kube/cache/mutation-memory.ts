@@ -14,7 +14,10 @@ export class MutationMemory {
     return this.#byCluster.get(keyOf(cluster)) ?? new Map();
   }
 
-  /** Records how webhooks changed an applied object. @param response the API server's version */
+  /**
+   * Records how webhooks changed an applied object.
+   * @param response the API server's version
+   */
   note(cluster: ObjectKey, applied: KubeObject, response: KubeObject): void {
     const mutations = new Map(this.of(cluster));
     const mutation = mutationOf(applied, response);

@@ -20,7 +20,10 @@ export class OwnWrites {
     return this.#written.size;
   }
 
-  /** Remembers an object that the operator wrote. @param from its previous resourceVersion */
+  /**
+   * Remembers an object that the operator wrote.
+   * @param from its previous resourceVersion
+   */
   note(object: LiveObject, from: string): void {
     const { uid, resourceVersion } = object.metadata;
     if (resourceVersion === from) return;

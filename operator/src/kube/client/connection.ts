@@ -85,7 +85,10 @@ export class KubeConnection {
     });
   }
 
-  /** Sends a request and returns the decoded body of its 2xx response. @throws KubeError */
+  /**
+   * Sends a request and returns the decoded body of its 2xx response.
+   * @throws KubeError
+   */
   async request(wanted: KubeRequest): Promise<unknown> {
     const request = this.#limited(wanted);
     const text = await this.#repeat(request, () => this.#attempt(request));
@@ -98,7 +101,8 @@ export class KubeConnection {
 
   /**
    * Opens a stream that lasts until the server closes it, it fails or `signal` aborts. The caller
-   * must detect an idle stream. @throws KubeError
+   * must detect an idle stream.
+   * @throws KubeError
    */
   async stream(wanted: KubeRequest): Promise<AsyncIterable<Uint8Array>> {
     const request = this.#limited(wanted);

@@ -52,7 +52,8 @@ export async function readObject(
 /**
  * Server-side applies a complete object, taking over fields that others set, and returns the
  * result. A `resourceVersion` in its metadata is a precondition. The YAML content type is correct
- * because JSON is YAML. @throws KubeError conflict: the live object has another version
+ * because JSON is YAML.
+ * @throws KubeError conflict: the live object has another version
  */
 export async function applyObject(
   connection: KubeConnection,
@@ -72,7 +73,10 @@ export async function applyObject(
   return decode(resource, response);
 }
 
-/** Creates an object. @throws KubeError alreadyExists */
+/**
+ * Creates an object.
+ * @throws KubeError alreadyExists
+ */
 export async function createObject(
   connection: KubeConnection,
   object: KubeObject,
@@ -91,7 +95,8 @@ export async function createObject(
 
 /**
  * Dry-runs the creation of an object, including webhooks. An existing object of that name doesn't
- * matter, because the API server checks for it last. @throws KubeError invalid, forbidden
+ * matter, because the API server checks for it last.
+ * @throws KubeError invalid, forbidden
  */
 export async function validateObject(
   connection: KubeConnection,
@@ -107,7 +112,10 @@ export async function validateObject(
   }
 }
 
-/** Replaces an object, with its resourceVersion as a precondition. @throws KubeError conflict */
+/**
+ * Replaces an object, with its resourceVersion as a precondition.
+ * @throws KubeError conflict
+ */
 export async function replaceObject(
   connection: KubeConnection,
   object: LiveObject,

@@ -43,7 +43,10 @@ export function placeholderOf(object: unknown): JsonRecord {
   return { metadata, spec: { cluster: at(object, "spec", "cluster") }, isPlaceholder: true };
 }
 
-/** Returns an object unless it's a placeholder. @throws KubeError malformed */
+/**
+ * Returns an object unless it's a placeholder.
+ * @throws KubeError malformed
+ */
 export function requireWhole(object: LiveObject): LiveObject {
   if (object["isPlaceholder"] !== true) return object;
   const { namespace, name } = object.metadata;

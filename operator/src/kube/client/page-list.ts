@@ -31,7 +31,10 @@ export interface ObjectList {
 
 const PAGE_SIZE = 500;
 
-/** Returns a consistent, current list of objects. @throws KubeError gone if paging is too slow */
+/**
+ * Returns a consistent, current list of objects.
+ * @throws KubeError gone if paging is too slow
+ */
 export async function listObjects(
   connection: KubeConnection,
   scope: ListScope,
@@ -68,7 +71,10 @@ export function selectorOf(scope: ListScope): Readonly<Record<string, string>> {
   };
 }
 
-/** Decodes one object of a response, a list or a watch. @throws KubeError malformed */
+/**
+ * Decodes one object of a response, a list or a watch.
+ * @throws KubeError malformed
+ */
 export function decodeItem(
   scope: Pick<ListScope, "resource" | "isShared">,
   item: unknown,

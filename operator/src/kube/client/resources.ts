@@ -59,7 +59,10 @@ export const resources: Readonly<Record<ResourceName, Resource>> = {
   lease: resource("coordination.k8s.io/v1", "Lease", "leases"),
 };
 
-/** Returns the API resource of an object to write. @throws TypeError for an unknown kind */
+/**
+ * Returns the API resource of an object to write.
+ * @throws TypeError for an unknown kind
+ */
 export function resourceOf(type: { readonly apiVersion: string; readonly kind: string }): Resource {
   const found = Object.values(resources).find(
     (candidate) => candidate.kind === type.kind && candidate.apiVersion === type.apiVersion,

@@ -11,7 +11,10 @@ export interface WatchEvent {
 /** The longest line of a watch stream. etcd limits objects to 1.5 MiB, so more is an error. */
 const LINE_CHARACTERS_MAX = 16 * 1024 * 1024;
 
-/** Yields a watch's events. @throws KubeError malformed, and any error of the stream */
+/**
+ * Yields a watch's events.
+ * @throws KubeError malformed, and any error of the stream
+ */
 export async function* watchEvents(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<WatchEvent, void, undefined> {

@@ -5,7 +5,10 @@ import { ManualClock, ScriptedApiServer } from "../../../testing/kube/scripted-a
 import { resources } from "../client/resources.ts";
 import { readResize } from "./resize.ts";
 
-/** Reads a claim that requests 2Gi and has 1Gi. @param events null: they must not be read */
+/**
+ * Reads a claim that requests 2Gi and has 1Gi.
+ * @param events null: they must not be read
+ */
 async function read(t: TestContext, status: object, events: readonly object[] | null = []) {
   const server = await ScriptedApiServer.start(t);
   const claim = live(resources.claim, "data-store-0", {

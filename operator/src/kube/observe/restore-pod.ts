@@ -67,7 +67,10 @@ export function observeRecoveryPods(
   });
 }
 
-/** Reads a restore pod's status. @param decode parses a successful pod's termination message */
+/**
+ * Reads a restore pod's status.
+ * @param decode parses a successful pod's termination message
+ */
 function observe<Result>(
   cluster: KVCluster,
   { metadata, spec, status }: LiveObject,

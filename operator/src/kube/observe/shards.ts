@@ -24,7 +24,10 @@ import { type Resource, resources } from "../client/resources.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 
-/** Decodes a live KVCluster. @throws KubeError malformed if it violates the checked CRD schema */
+/**
+ * Decodes a live KVCluster.
+ * @throws KubeError malformed if it violates the checked CRD schema
+ */
 export function decodeCluster(live: LiveObject | null): KVCluster | null {
   if (live === null) return null;
   const decoded = decodeKVCluster(requireWhole(live));

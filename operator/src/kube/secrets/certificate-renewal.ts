@@ -140,7 +140,10 @@ interface NextSecret {
   readonly data: Readonly<Record<string, string>>;
 }
 
-/** Writes a Secret. @throws KubeError conflict or alreadyExists after a concurrent write */
+/**
+ * Writes a Secret.
+ * @throws KubeError conflict or alreadyExists after a concurrent write
+ */
 async function write(
   connection: KubeConnection,
   cluster: KVCluster,

@@ -64,7 +64,10 @@ export function secretBytes(secret: LiveObject, key: string): Uint8Array | null 
   return bytes.subarray(0, end);
 }
 
-/** Returns the planner's view of a Secret. @param key the data key that pods need */
+/**
+ * Returns the planner's view of a Secret.
+ * @param key the data key that pods need
+ */
 export function observeSecret(secret: LiveObject, cluster: KVCluster, key: string): ObservedSecret {
   const data = at(secret, "data");
   const ring = key === secretKeys.keyRing ? observeRing(secret) : null;

@@ -43,7 +43,10 @@ function observePassword(secret: LiveObject, cluster: KVCluster): ObservedPasswo
   };
 }
 
-/** Returns the Secrets that exist, by user. @throws KubeError */
+/**
+ * Returns the Secrets that exist, by user.
+ * @throws KubeError
+ */
 export async function readPasswords(
   connection: KubeConnection,
   cluster: KVCluster,

@@ -60,7 +60,10 @@ export function retainedMetadata(cluster: KVCluster, name: string): Metadata {
 
 type Texts = Readonly<Record<string, string>>;
 
-/** Returns a claim's desired metadata. @param present the claim's current annotations */
+/**
+ * Returns a claim's desired metadata.
+ * @param present the claim's current annotations
+ */
 export function claimMetadata(
   { spec }: KVCluster,
   present: Texts = {},

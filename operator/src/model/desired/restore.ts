@@ -79,7 +79,10 @@ function sourceOf({ persistentVolumeClaim, http }: RestoreSpec): Source {
   };
 }
 
-/** The claim that a backup is restored to. @param source identifies the backup */
+/**
+ * The claim that a backup is restored to.
+ * @param source identifies the backup
+ */
 export function buildRestoreClaim({ cluster }: DesiredInputs, source: string): KubeObject {
   return buildFirstClaim(cluster, {
     generation: cluster.status?.volumeGeneration ?? 1,

@@ -43,7 +43,10 @@ function columns(table: string): Readonly<Record<string, string>> {
   return Object.fromEntries(titles.map((title, i) => [title, values[i] ?? ""]));
 }
 
-/** Creates the sample and checks `kubectl get kvc`. @returns seconds until it was available */
+/**
+ * Creates the sample and checks `kubectl get kvc`.
+ * @returns seconds until it was available
+ */
 export async function createSample(reader: Reader, store: Store): Promise<number> {
   const { value: printed, seconds } = await timed(() => reader.type(create));
   const shown = columns(printed);

@@ -50,7 +50,10 @@ interface RuleGroup {
   readonly file: string;
 }
 
-/** Checks that the alerts load, evaluate without errors and don't fire. @returns their number */
+/**
+ * Checks that the alerts load, evaluate without errors and don't fire.
+ * @returns their number
+ */
 export async function checkAlerts(prometheus: Prometheus, store: Store): Promise<number> {
   const rules = await becomes(
     "the alerts were evaluated",

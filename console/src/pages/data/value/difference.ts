@@ -53,7 +53,10 @@ function describeMembers(before: string, after: string): readonly string[] {
   return [...changed, ...removed.map((path) => `− ${path.split(".").at(-1)}`)];
 }
 
-/** Summarizes a change, as in `percent 10 → 25, + ticket`. @param before null for a new key */
+/**
+ * Summarizes a change, as in `percent 10 → 25, + ticket`.
+ * @param before null for a new key
+ */
 export function describeChange(before: ByteString | null, after: ByteString): string {
   if (before === null) return "created";
   if (before === after) return "same value";

@@ -14,7 +14,10 @@ export function toDraft(value: ByteString): string | null {
   return ends.size > 1 || ends.has("\r") ? null : textIn(value, format);
 }
 
-/** Converts edited text back to a value. @param before the original, or null for a new key */
+/**
+ * Converts edited text back to a value.
+ * @param before the original, or null for a new key
+ */
 export function fromDraft(draft: string, before: ByteString | null): ByteString {
   const old = before === null ? null : toText(before);
   if (before === null || old === null) return fromText(draft);

@@ -149,7 +149,10 @@ export class JsonCall extends CallStream {
     return { status: 200, type: JSON_TYPE, body: `${JSON.stringify({ result })}\n` };
   }
 
-  /** Sends the response headers, only once. @param bytes the body's length, if known */
+  /**
+   * Sends the response headers, only once.
+   * @param bytes the body's length, if known
+   */
   #respond(status: number, type: string, bytes: number | null): void {
     if (this.#hasResponded) return;
     this.#hasResponded = true;

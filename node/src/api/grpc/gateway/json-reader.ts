@@ -27,7 +27,10 @@ export class JsonReader extends DelimitedReader {
   #parts = 0;
   #isInString = false;
 
-  /** Creates a reader of JSON messages. @param partsMax limit on the JSON elements in each */
+  /**
+   * Creates a reader of JSON messages.
+   * @param partsMax limit on the JSON elements in each
+   */
   constructor(bytesMax: number, partsMax: number) {
     super(0);
     this.#bytesMax = bytesMax;

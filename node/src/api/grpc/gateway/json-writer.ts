@@ -87,7 +87,10 @@ export class JsonWriter {
     return value === null ? null : beginValue(message, field) + value;
   }
 
-  /** Converts a protobuf field's value to JSON. @param number its varint value, or its length */
+  /**
+   * Converts a protobuf field's value to JSON.
+   * @param number its varint value, or its length
+   */
   #nextValue(field: JsonField, number: number | bigint): string | null {
     switch (field.type) {
       case "int64":

@@ -14,7 +14,10 @@ export interface JsonSchema {
 
 const schemas = new Map<object, JsonSchema>();
 
-/** Returns the JSON schema of a message. @param codec a message of etcd's API */
+/**
+ * Returns the JSON schema of a message.
+ * @param codec a message of etcd's API
+ */
 export function schemaOf(codec: object): JsonSchema {
   const known = schemas.get(codec);
   if (known !== undefined) return known;

@@ -92,7 +92,10 @@ export function encodeWords(...words: readonly number[]): Buffer {
   return bytes;
 }
 
-/** Returns the payload without its padding. @throws ConnectionError */
+/**
+ * Returns the payload without its padding.
+ * @throws ConnectionError
+ */
 export function unpadded({ flags, payload }: Frame): Buffer {
   if ((flags & frameFlags.padded) === 0) return payload;
   const end = payload.length - (payload[0] ?? 0);
@@ -149,7 +152,10 @@ export class FrameReader {
     this.#at = 0;
   }
 
-  /** Reads the client's preface. Returns false if it's incomplete. @throws ConnectionError */
+  /**
+   * Reads the client's preface. Returns false if it's incomplete.
+   * @throws ConnectionError
+   */
   readPreface(): boolean {
     const first = this.#bytes.subarray(0, preface.length);
     if (!first.equals(preface.subarray(0, first.length))) {
@@ -160,7 +166,10 @@ export class FrameReader {
     return true;
   }
 
-  /** Returns the next frame, or null until it's complete. @throws ConnectionError */
+  /**
+   * Returns the next frame, or null until it's complete.
+   * @throws ConnectionError
+   */
   next(): Frame | null {
     const bytes = this.#bytes;
     const start = this.#at + FRAME_HEAD_BYTES;

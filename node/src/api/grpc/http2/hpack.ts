@@ -83,12 +83,18 @@ export class HeaderDecoder {
   /** Position in the bytes that are being decoded. */
   #at = 0;
 
-  /** Creates a decoder. @param listBytesMax maximum decoded size of one header block */
+  /**
+   * Creates a decoder.
+   * @param listBytesMax maximum decoded size of one header block
+   */
   constructor(listBytesMax: number) {
     this.#listBytesMax = listBytesMax;
   }
 
-  /** Reads a fragment of a header block other than the last one. @throws ConnectionError */
+  /**
+   * Reads a fragment of a header block other than the last one.
+   * @throws ConnectionError
+   */
   push(fragment: Buffer): void {
     const bytes = this.#rest.length === 0 ? fragment : ownCopy(this.#rest, fragment);
     this.#at = 0;

@@ -40,7 +40,10 @@ function peek(bytes: Uint8Array, bit: number): number {
   return ((word << shift) | ((bytes[at + 4] ?? 0xff) >>> (8 - shift))) >>> (32 - BITS_MAX);
 }
 
-/** Decodes a Huffman-coded string. @throws ConnectionError */
+/**
+ * Decodes a Huffman-coded string.
+ * @throws ConnectionError
+ */
 export function decodeHuffman(bytes: Uint8Array): string {
   const end = 8 * bytes.length;
   const text = Buffer.allocUnsafe(Math.floor(end / BITS_MIN));

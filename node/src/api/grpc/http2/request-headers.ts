@@ -60,7 +60,10 @@ export class HeaderReader {
     return this.#unfinished !== null;
   }
 
-  /** Reads a frame. Returns the header block that it completes, if any. @throws ConnectionError */
+  /**
+   * Reads a frame. Returns the header block that it completes, if any.
+   * @throws ConnectionError
+   */
   read(frame: Frame): HeaderBlock | null {
     const { type, flags, streamId } = frame;
     const isLast = (flags & frameFlags.endHeaders) !== 0;

@@ -115,7 +115,10 @@ class PlainConnection {
     this.socket.on("timeout", this.#onTimeout).on("error", this.#onError);
   }
 
-  /** Called once a response is written. @param isLast whether it had `Connection: close` */
+  /**
+   * Called once a response is written.
+   * @param isLast whether it had `Connection: close`
+   */
   finish(isLast: boolean): void {
     this.#exchange = null;
     if (isLast || this.#isLast) {

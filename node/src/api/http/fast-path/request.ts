@@ -44,7 +44,10 @@ const CONTENT_TYPE_PATTERN = /^[\w.+*-]+\/[\w.+*-]+(?:;|$)/;
 
 type Headers = PlainRequest["headers"];
 
-/** Parses the header lines in `fields`. @returns null if the fast path can't handle them */
+/**
+ * Parses the header lines in `fields`.
+ * @returns null if the fast path can't handle them
+ */
 function readHeaders(fields: string): Headers | null {
   if (!fieldsPattern.test(fields)) return null;
   const headers: Record<string, string> = {};

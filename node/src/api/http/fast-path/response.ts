@@ -64,7 +64,8 @@ export class PlainResponse {
   }
 
   /**
-   * Sets the status and the headers. @param list name, value, name, value, …
+   * Sets the status and the headers.
+   * @param list name, value, name, value, …
    * @throws TypeError for a value that would end its line
    */
   writeHead(status: number, list: readonly string[]): void {

@@ -33,7 +33,10 @@ class GrowingBuffer {
     this.#limits = limits;
   }
 
-  /** Appends a chunk. @throws the error of `reserve`, or that of `tooLong` */
+  /**
+   * Appends a chunk.
+   * @throws the error of `reserve`, or that of `tooLong`
+   */
   add(chunk: Uint8Array): void {
     const length = this.#length + chunk.length;
     if (length > this.#limits.bytesMax) throw this.#limits.tooLong();
@@ -121,7 +124,10 @@ function parseJson(body: Buffer): unknown {
   }
 }
 
-/** Checks that the body is declared as JSON. @throws ApiError UNSUPPORTED_MEDIA_TYPE */
+/**
+ * Checks that the body is declared as JSON.
+ * @throws ApiError UNSUPPORTED_MEDIA_TYPE
+ */
 function checkMediaType(contentType: string | undefined): void {
   const type = (contentType ?? "").split(";", 1)[0]?.trim().toLowerCase() ?? "";
   if (type === "application/json") return;

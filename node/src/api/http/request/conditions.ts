@@ -33,7 +33,10 @@ function reject(header: string, why: string): ApiError {
 /** A revision that no key has, for a condition that must fail. */
 const neverRevision = toRevision(0);
 
-/** Converts one ETag of this API to a condition. @throws ApiError INVALID_HEADER otherwise */
+/**
+ * Converts one ETag of this API to a condition.
+ * @throws ApiError INVALID_HEADER otherwise
+ */
 function readEtag(value: string, clusterId: string | null): Condition {
   const etag = parseEtag(value);
   if (etag === null || etag.modRevision === 0) {
@@ -77,7 +80,10 @@ const etagListPattern = new RegExp(
   `^${ETAG_PATTERN.source}(?:[ \\t]*,[ \\t]*${ETAG_PATTERN.source})*$`,
 );
 
-/** Parses `*` or a list of ETags. @throws ApiError INVALID_HEADER for anything else */
+/**
+ * Parses `*` or a list of ETags.
+ * @throws ApiError INVALID_HEADER for anything else
+ */
 function readEtagList(header: string, value: string | undefined): EtagList | null {
   if (value === undefined) return null;
   if (value === "*") return value;
@@ -85,7 +91,10 @@ function readEtagList(header: string, value: string | undefined): EtagList | nul
   return value.match(new RegExp(ETAG_PATTERN, "g")) ?? [];
 }
 
-/** Returns a read's conditions, or null if it has none. @throws ApiError INVALID_HEADER */
+/**
+ * Returns a read's conditions, or null if it has none.
+ * @throws ApiError INVALID_HEADER
+ */
 export function readConditions(headers: IncomingHttpHeaders): ReadConditions | null {
   const ifMatch = readEtagList("If-Match", headers["if-match"]);
   const ifNoneMatch = readEtagList("If-None-Match", headers["if-none-match"]);

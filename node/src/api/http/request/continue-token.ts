@@ -55,7 +55,10 @@ function isInside(key: Uint8Array, { start, end }: ListRange): boolean {
   return Buffer.compare(key, start) > 0 && (end.length === 0 || Buffer.compare(key, end) < 0);
 }
 
-/** Decodes and verifies a continue token. @throws ApiError INVALID_CONTINUE */
+/**
+ * Decodes and verifies a continue token.
+ * @throws ApiError INVALID_CONTINUE
+ */
 export function decodeContinue(token: string, scope: TokenScope): ContinuePoint {
   if (token.length > TOKEN_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(token)) {
     throw reject("is not one of this API");

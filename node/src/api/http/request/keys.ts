@@ -43,7 +43,10 @@ export function decodePercent(text: string, plusIsSpace: boolean): Buffer | null
   return bytes.subarray(0, length);
 }
 
-/** Decodes the key in `/v1/kv/{key}`. @throws ApiError INVALID_KEY */
+/**
+ * Decodes the key in `/v1/kv/{key}`.
+ * @throws ApiError INVALID_KEY
+ */
 export function keyFromPath(encoded: string | null): Uint8Array {
   const key = encoded === null || encoded.includes("#") ? null : decodePercent(encoded, false);
   if (key === null) throw new ApiError("INVALID_KEY", "the key is not valid percent-encoding");
@@ -58,7 +61,10 @@ export function decodeBase64(text: string): Uint8Array | null {
   return Buffer.from(text, "base64");
 }
 
-/** Decodes the `key` or `keyBase64` field of a request. @throws ApiError INVALID_KEY */
+/**
+ * Decodes the `key` or `keyBase64` field of a request.
+ * @throws ApiError INVALID_KEY
+ */
 export function keyFromJson(json: JsonKey, where: string): Uint8Array {
   const { key, keyBase64 } = json;
   if ((key === undefined) === (keyBase64 === undefined)) {

@@ -31,7 +31,10 @@ export const revisionParameter: Type.TInteger = Type.Integer({
   description: "Revision to read at. Defaults to the current one",
 });
 
-/** Returns a read's staleness limit; null if linearizable. @throws ApiError INVALID_PARAMETER */
+/**
+ * Returns a read's staleness limit; null if linearizable.
+ * @throws ApiError INVALID_PARAMETER
+ */
 export function readStaleLimit(query: QueryOf<StalenessParameters>): StaleLimit | null {
   const maxAgeMs = query.maxStaleness ?? null;
   if (query.consistency === "stale") return { maxAgeMs };
@@ -41,7 +44,10 @@ export function readStaleLimit(query: QueryOf<StalenessParameters>): StaleLimit 
 
 const noHeaders: readonly string[] = [];
 
-/** The response header of a stale read. @param age null for a linearizable read */
+/**
+ * The response header of a stale read.
+ * @param age null for a linearizable read
+ */
 export function ageHeaders(age: StateAge | null): readonly string[] {
   return age === null ? noHeaders : [headers.staleness, String(age)];
 }
@@ -61,7 +67,10 @@ export interface ListRange {
   readonly end: Uint8Array;
 }
 
-/** Reads a key range from the query. @throws ApiError INVALID_PARAMETER, INVALID_KEY */
+/**
+ * Reads a key range from the query.
+ * @throws ApiError INVALID_PARAMETER, INVALID_KEY
+ */
 export function readRange({ prefix, start, end }: QueryOf<RangeParameters>): ListRange {
   if (prefix !== undefined) {
     if (start !== undefined || end !== undefined) {

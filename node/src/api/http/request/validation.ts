@@ -64,14 +64,20 @@ function expectedBy(schema: FieldSchema): string {
   return schema.enum?.join(" or ") ?? schema.patternErrorMessage ?? "a string";
 }
 
-/** Converts and validates one parameter. @throws ApiError INVALID_PARAMETER */
+/**
+ * Converts and validates one parameter.
+ * @throws ApiError INVALID_PARAMETER
+ */
 function checkParameter(name: string, text: string, schema: TSchema): unknown {
   const value = convert(text, schema);
   if (validatorOf(schema).Check(value)) return value;
   throw new ApiError("INVALID_PARAMETER", `parameter ${name} must be ${expectedBy(schema)}`);
 }
 
-/** Decodes one query parameter. @throws ApiError INVALID_KEY for bytes, else INVALID_PARAMETER */
+/**
+ * Decodes one query parameter.
+ * @throws ApiError INVALID_KEY for bytes, else INVALID_PARAMETER
+ */
 function decodeParameter(name: string, encoded: string, schema: TSchema): unknown {
   const bytes = decodePercent(encoded, true);
   if (isBinary(schema)) {
@@ -125,7 +131,10 @@ export function headersCheck({ properties }: FieldsSchema): (headers: Fields) =>
   };
 }
 
-/** Validates a body. @throws ApiError INVALID_BODY with the first mismatch's JSON pointer */
+/**
+ * Validates a body.
+ * @throws ApiError INVALID_BODY with the first mismatch's JSON pointer
+ */
 export function checkBody(body: unknown, schema: TSchema): void {
   if (isBinary(schema) || validatorOf(schema).Check(body)) return;
   const [first] = validatorOf(schema).Errors(body);
@@ -133,7 +142,10 @@ export function checkBody(body: unknown, schema: TSchema): void {
   throw new ApiError("INVALID_BODY", `${pointer.slice(0, 128)} ${first?.message ?? "is invalid"}`);
 }
 
-/** Validates path parameters. @throws ApiError INVALID_PARAMETER */
+/**
+ * Validates path parameters.
+ * @throws ApiError INVALID_PARAMETER
+ */
 function checkParams(params: Fields, { properties }: FieldsSchema): void {
   for (const [name, schema] of Object.entries(properties)) {
     if (params[name] !== undefined) checkParameter(name, String(params[name]), schema);

@@ -51,7 +51,10 @@ function isClientError(error: unknown): boolean {
   );
 }
 
-/** Converts any error to an ApiError. @param route null if no route matched */
+/**
+ * Converts any error to an ApiError.
+ * @param route null if no route matched
+ */
 export function errorOf(error: unknown, route: Route | null): ApiError {
   const known = knownCodes[codeOf(error)] ?? (isClientError(error) ? "BAD_REQUEST" : undefined);
   if (known === undefined || !(error instanceof Error)) {
@@ -78,7 +81,10 @@ function problemHeaders({ code, extras }: ApiError, clusterId: string | null): s
   return [...list, ...ageHeaders(extras.age ?? null)];
 }
 
-/** The response to an error. @param clusterId of this node, null while it has none */
+/**
+ * The response to an error.
+ * @param clusterId of this node, null while it has none
+ */
 export function problemResponse(
   error: ApiError,
   requestId: string,

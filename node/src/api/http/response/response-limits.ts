@@ -117,7 +117,10 @@ export class ResponseLimits {
     unread.timeout = setTimeout(() => socket.destroy(), timeoutMs).unref();
   }
 
-  /** Rate-limits pipelining by clients without permissions. @throws ApiError OVERLOADED */
+  /**
+   * Rate-limits pipelining by clients without permissions.
+   * @throws ApiError OVERLOADED
+   */
   #countAnonymous(): void {
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.#anonymous.second) this.#anonymous = { second, requests: 0 };

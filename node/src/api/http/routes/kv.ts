@@ -124,7 +124,10 @@ async function respondToGet(call: Call<QueryOf<typeof getParameters>>): Promise<
 
 type PutQuery = QueryOf<typeof putParameters>;
 
-/** Reads `?lease=`: an ID, or `kept` for the current one. @throws ApiError INVALID_PARAMETER */
+/**
+ * Reads `?lease=`: an ID, or `kept` for the current one.
+ * @throws ApiError INVALID_PARAMETER
+ */
 function readLease({ lease, ttl }: PutQuery): Pick<PutOperation, "lease"> {
   if (lease !== undefined && ttl !== undefined) {
     throw new ApiError("INVALID_PARAMETER", "a key can't have both a lease and a ttl");

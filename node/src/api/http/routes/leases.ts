@@ -17,14 +17,20 @@ import { type Call, jsonResponse, type Response, type Route, route } from "../ro
 /** Maximum number of leases in one page. */
 const PAGE_MAX = 1000;
 
-/** Parses a lease ID. @throws ApiError INVALID_PARAMETER */
+/**
+ * Parses a lease ID.
+ * @throws ApiError INVALID_PARAMETER
+ */
 export function leaseFromText(text: string, where: string): bigint {
   const id = /^\d{1,20}$/.test(text) ? BigInt(text) : 0n;
   if (id > 0n && BigInt.asUintN(64, id) === id) return id;
   throw new ApiError("INVALID_PARAMETER", `${where} must be a lease ID from 1 to 2^64 - 1`);
 }
 
-/** Parses a put's lease: absent, an ID, or `kept`. @throws ApiError INVALID_PARAMETER */
+/**
+ * Parses a put's lease: absent, an ID, or `kept`.
+ * @throws ApiError INVALID_PARAMETER
+ */
 export function leaseOfPut(
   lease: string | null | undefined,
   where: string,

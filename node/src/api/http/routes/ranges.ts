@@ -64,7 +64,10 @@ const deleteParameters = {
 };
 type DeleteQuery = QueryOf<typeof deleteParameters>;
 
-/** Converts a key to an item of a list response. @throws ApiError VALUE_UNREADABLE */
+/**
+ * Converts a key to an item of a list response.
+ * @throws ApiError VALUE_UNREADABLE
+ */
 export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean): ListItem {
   const { modRevision, createRevision, version, lease } = metadata;
   const leased = lease === 0n ? null : { lease: String(lease) };
@@ -91,7 +94,10 @@ function nextStart({ rows, groups, more }: RangePage): Uint8Array | null {
 /** Maximum size of a delimiter. Searching for one takes quadratic time on the event loop. */
 const DELIMITER_BYTES_MAX = 64;
 
-/** Reads a list's delimiter from the query. @throws ApiError INVALID_PARAMETER */
+/**
+ * Reads a list's delimiter from the query.
+ * @throws ApiError INVALID_PARAMETER
+ */
 function readDelimiter({ delimiter, prefix, count }: ListQuery): Uint8Array | null {
   if (delimiter === undefined) return null;
   if (delimiter.length === 0) throw new ApiError("INVALID_PARAMETER", "delimiter is empty");
@@ -159,7 +165,8 @@ async function respondToList({ context, service, query }: Call<ListQuery>): Prom
 
 /**
  * Reads the range of a delete. Unlike a list, it must name its range completely, so that an unset
- * variable in a script doesn't delete the store. @throws ApiError INVALID_PARAMETER
+ * variable in a script doesn't delete the store.
+ * @throws ApiError INVALID_PARAMETER
  */
 function readRangeToDelete(query: DeleteQuery): ListRange {
   const given = (["prefix", "start", "end"] as const).filter((name) => query[name] !== undefined);

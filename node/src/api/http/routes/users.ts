@@ -72,7 +72,10 @@ function describeRole(role: StoredRole): RoleInfo {
   return { name, permissions, ...(managedBy !== undefined && { managedBy }) };
 }
 
-/** Replaces each password ID with the hash that it identifies. @throws ApiError INVALID_BODY */
+/**
+ * Replaces each password ID with the hash that it identifies.
+ * @throws ApiError INVALID_BODY
+ */
 function hashesOf({ passwords }: UserRequest, current: readonly string[]): readonly string[] {
   const hashes = passwords?.map((password) => {
     if (password.length !== PASSWORD_ID_CHARS) return password;

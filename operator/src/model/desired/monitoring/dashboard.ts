@@ -99,7 +99,10 @@ function health(cluster: KVCluster, of: Series): Row {
   };
 }
 
-/** Returns the dashboard's row about shards. @param all selects the series of every shard */
+/**
+ * Returns the dashboard's row about shards.
+ * @param all selects the series of every shard
+ */
 function shards(of: Series, all: Series): Row {
   const reports = all("kvcluster_shard_available", 'target=~"$shard"');
   const available = `${reports} and on (pod) ${all("kvcluster_ready")} == 1`;

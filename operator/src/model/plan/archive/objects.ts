@@ -55,7 +55,10 @@ function isCurrent(live: LivePod, wanted: KubeObject | null): boolean {
   return live.intent === wanted?.metadata.annotations?.[INTENT_ANNOTATION];
 }
 
-/** Creates, replaces or deletes a pod. @param wanted null: there should be none */
+/**
+ * Creates, replaces or deletes a pod.
+ * @param wanted null: there should be none
+ */
 export function syncPod(
   live: LivePod | null,
   wanted: KubeObject | null,

@@ -163,7 +163,10 @@ export function touchesStatefulSet(actions: readonly KubeAction[]): boolean {
   return actions.some((action) => action.type === "apply" && action.object.kind === "StatefulSet");
 }
 
-/** Plans the actions on all children. @param desired the children, in creation order */
+/**
+ * Plans the actions on all children.
+ * @param desired the children, in creation order
+ */
 export function planChildren(
   observed: Observed,
   desired: readonly KubeObject[],

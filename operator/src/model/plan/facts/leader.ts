@@ -38,7 +38,10 @@ function wasRolledBack({ node }: ClusterStatus, { node: other }: ClusterStatus):
   return findFork(node.lineage, other.lineage)?.rolledBack === "first";
 }
 
-/** Finds the leader of the highest term, unless it's contradicted. @param views of one cluster */
+/**
+ * Finds the leader of the highest term, unless it's contradicted.
+ * @param views of one cluster
+ */
 export function leadershipOf(observed: Observed, views: readonly ClusterStatus[]): Leadership {
   const running = views.filter((view) => responseOf(observed, view)?.phase !== "rolledBack");
   // A node that has stopped for its own rollback doesn't speak against the others.

@@ -290,7 +290,10 @@ function joinedState(
   return phase === undefined ? null : STATES[phase];
 }
 
-/** Returns a shard's name conflict, if any. @param isKnown whether the store ever had the shard */
+/**
+ * Returns a shard's name conflict, if any.
+ * @param isKnown whether the store ever had the shard
+ */
 function findConflict(parent: KVCluster, shard: ObservedShard, isKnown: boolean): string | null {
   const { cluster, children, claims } = shard;
   const warning = hasJoined(shard)

@@ -5,7 +5,10 @@
 import { conditionOf } from "../status/condition.ts";
 import { isJoined, type ShardFact, type ShardingFacts } from "./facts.ts";
 
-/** Returns the new shards that are ready to join. @param isSettled whether shard 0 is settled */
+/**
+ * Returns the new shards that are ready to join.
+ * @param isSettled whether shard 0 is settled
+ */
 export function joiningShards(sharding: ShardingFacts, isSettled: boolean): readonly ShardFact[] {
   const { map, shards, wanted } = sharding;
   // Add new shards only once shard 0 runs the latest spec, which proves that the spec works.

@@ -46,7 +46,10 @@ const ATTEMPTS_MAX = 16;
 const ATTEMPT = /^(?:Stalled|Tried)\/(\d+)\/([0-9a-f]+)(?:\/|$)/;
 const NO_EFFECT = `this has had no effect for ${stallsAfterMs.repeated / 60_000} minutes`;
 
-/** Computes the condition Stalled. @param obstacles most severe first */
+/**
+ * Computes the condition Stalled.
+ * @param obstacles most severe first
+ */
 export function findStalled(obstacles: readonly Obstacle[], history: StallHistory): Stall {
   const { live, generation } = history;
   const symptomOf = ({ reason, stallsAfterMs: ms, attempt }: Obstacle): string =>
