@@ -225,8 +225,12 @@ export class TestCluster {
   async isReady(node: TestNode, options: WaitOptions = {}): Promise<void> {
     const ask = async (): Promise<boolean> => {
       if (node.unexpectedEnd !== null) return true;
-      const { ready, detached = false } = await this.at(node).readiness({ timeoutMs: 1_000 });
-      return ready || detached;
+      const {
+        ready,
+        detached = false,
+        reasons,
+      } = await this.at(node).readiness({ timeoutMs: 1_000 });
+      return ready || detached || assert.fail(reasons.join("; "));
     };
     await eventually(`${node.name} is ready`, ask, options);
     assert.equal(node.unexpectedEnd, null, `${node.name} ended by itself`);

@@ -1,4 +1,4 @@
-/** Simulates clients of the real service with a few fixed seeds. */
+/** Simulates clients of the real service with the first few seeds. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Coverage } from "../checks/coverage.test-kit.ts";
@@ -55,32 +55,29 @@ const STORES = [
   {
     name: "one cluster",
     isSharded: false,
-    seeds: [1, 3, 7, 12],
     reaches: ["fault crash", "fault pause", "fault slowLinks"],
   },
   {
     name: "three shards",
     isSharded: true,
-    seeds: [1, 2, 3],
     reaches: ["step handover", "step commit", "step endGuest"],
   },
 ];
 
 const system = await loadSystem(shippedSource);
 
-for (const { name, isSharded, seeds, reaches } of STORES) {
-  const reached = new Coverage();
+/** Any change of the code changes what a seed reaches, so a run takes as many as it needs. */
+const SEEDS = { min: 3, max: 40 };
 
-  for (const seed of seeds) {
-    test(`the service keeps every guarantee on ${name}, with seed ${seed}`, async () => {
+for (const { name, isSharded, reaches } of STORES) {
+  test(`the service keeps every guarantee on ${name}, with each kind of call and fault`, async () => {
+    const reached = new Coverage();
+    const missed = () => [...REACHED, ...reaches].filter((what) => reached.sum(what) === 0);
+    for (let seed = 1; seed <= SEEDS.min || missed().length > 0; seed += 1) {
+      assert.ok(seed <= SEEDS.max, `no seed has reached: ${missed().join(", ")}`);
       const outcome = await simulateService(system, seed, { isSharded });
       assert.ok(outcome.violation === null, describeFailure(outcome));
       reached.add(outcome.coverage);
-    });
-  }
-
-  test(`on ${name}, each kind of call has succeeded, and limiters have queued`, () => {
-    const missed = [...REACHED, ...reaches].filter((what) => reached.sum(what) === 0);
-    assert.deepEqual(missed, [], reached.lines().join("\n"));
+    }
   });
 }
