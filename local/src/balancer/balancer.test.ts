@@ -39,7 +39,11 @@ test("a request and its response pass unchanged, with the client's address added
 test("bodies larger than the buffer are streamed whole, both ways", async () => {
   const a = await startBackend("a");
   a.behaviour = (_request, response, body) => response.end(body);
-  const balancer = await startBalancer([a], { bufferedBodyBytesMax: 1_000 });
+  // Copying the body can delay a health check, which must not mark the node down.
+  const balancer = await startBalancer([a], {
+    bufferedBodyBytesMax: 1_000,
+    checkTimeoutMs: 30_000,
+  });
   const body = Buffer.alloc(3_000_000, "kv");
   const response = await fetch(`${balancer.address}/v1/kv/big`, { method: "PUT", body });
   assert.ok(Buffer.from(await response.arrayBuffer()).equals(body));
@@ -248,7 +252,7 @@ test("a streamed body goes to another node if the first refuses the connection",
 });
 
 test("a slow node gets fewer requests, and doesn't delay later ones", async () => {
-  const { a, b, balancer } = await startPair();
+  const { a, b, balancer } = await startPair({ checkTimeoutMs: 30_000 });
   const held: (() => void)[] = [];
   a.behaviour = (_request, response) => held.push(() => response.end("late"));
   const waiting = Array.from({ length: 20 }, () => fetch(`${balancer.address}/v1/kv/k`));

@@ -5,3 +5,8 @@ import { realRuntime } from "../../src/runtime/index.ts";
 export function deadlineAt(endsAtMs: number, cancellation?: Cancellation): Deadline {
   return new Deadline(realRuntime, endsAtMs, { startedAtMs: 0, cancellation });
 }
+
+/** Returns a deadline for a context that many steps of a test share, however slow the machine is. */
+export function farDeadline(): Deadline {
+  return new Deadline(realRuntime, 3_600_000);
+}

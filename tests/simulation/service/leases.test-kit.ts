@@ -178,9 +178,12 @@ export async function revoke(
   });
 }
 
-export async function getLease(calls: Calls, client: Client): Promise<void> {
+export async function getLease(
+  calls: Calls,
+  client: Client,
+  lease: bigint = drawLease(calls.world, client.user),
+): Promise<void> {
   const { world } = calls;
-  const lease = drawLease(world, client.user);
   const options = { name: "lease get", access: "token", errors: ["LEASE_NOT_FOUND"] } as const;
   const { call, result } = await calls.send(client, options, ({ leases }, context) =>
     leases.get(context, lease, { withKeys: true }),

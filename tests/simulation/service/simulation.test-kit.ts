@@ -180,6 +180,7 @@ class ServiceSimulation {
       workload.running > 0 ? ["operations", ...pending()] : [],
     );
     await this.#complete("the probes", workload.probe());
+    await this.#complete("the reads of leases", workload.readLeases());
     const { floor } = calls;
     await this.#awaitNone(PROPERTIES.watch, () =>
       watchers.filter((one) => one.isBehind(floor)).map(({ call }) => `${call} is behind`),

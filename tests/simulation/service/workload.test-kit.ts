@@ -1,5 +1,5 @@
 /** Decides who calls what, and when: the users' clients, and an administrator. */
-import { fromBound, toRevision } from "../../../node/src/kv/index.ts";
+import { fromBound, NO_LEASE, toRevision } from "../../../node/src/kv/index.ts";
 import type { Directory } from "../../../node/src/service/index.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
 import { Calls, type Client, type Method } from "./calls.test-kit.ts";
@@ -103,6 +103,17 @@ export class Workload {
         while ((await send()).result === null) await sleep(100);
       }),
     );
+  }
+
+  /** Lists the keys of each lease that still has some. */
+  async readLeases(): Promise<void> {
+    const { calls } = this;
+    const reads = [RED, BLUE].flatMap((user) =>
+      [...this.#world.commits.stateAt(Infinity, user).values()]
+        .filter(({ lease }) => lease !== NO_LEASE)
+        .map(({ lease }) => getLease(calls, calls.connect(user), lease)),
+    );
+    await Promise.all(reads);
   }
 
   /** Returns the kinds of operations, each as often as its weight. */

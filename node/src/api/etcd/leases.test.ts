@@ -17,7 +17,6 @@ import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { putOf } from "../../../testing/api/grpc/requests.ts";
 import { until } from "../../../testing/api/http/api.ts";
 import { ISSUER } from "../../../testing/auth/auth.ts";
-import { deadlineIn } from "../../runtime/index.ts";
 import { inBatches } from "./leases.ts";
 
 test("inBatches groups a stream's items in order into batches of limited size, and rethrows the stream's error", async () => {
@@ -89,7 +88,7 @@ test("a lease renewal's response has a revision at which the lease existed", asy
   const renew = memory.lease.bind(memory);
   t.mock.method(memory, "lease", async (...call: Parameters<typeof renew>) => {
     const remainingMs = await renew(...call);
-    await memory.propose({ type: "revokeLease", lease: ID }, deadlineIn(1000));
+    await memory.propose({ type: "revokeLease", lease: ID });
     return remainingMs;
   });
   const renewal = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
@@ -119,7 +118,7 @@ test("listing leases terminates even if a page ends with the highest possible ID
   await using etcd = await makeEtcd();
   const lease = { type: "grantLease", ttlMs: 60_000, owner: "", leasesMax: 1000 } as const;
   for (let id = 2n ** 64n - 1000n; id < 2n ** 64n; id += 1n) {
-    await etcd.node.memory.propose({ ...lease, lease: id }, deadlineIn(1000));
+    await etcd.node.memory.propose({ ...lease, lease: id });
   }
   const list = etcd.call("etcdserverpb.Lease/LeaseLeases", [
     LeaseLeasesRequest,

@@ -19,7 +19,6 @@ import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, deleteOf, putOf, rangeOf } from "../../../testing/api/grpc/requests.ts";
 import { until } from "../../../testing/api/http/api.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
-import { deadlineIn } from "../../runtime/index.ts";
 
 const BUDGET_BYTES = 4 * 1024 * 1024;
 const keys = Array.from({ length: 200 }, (_, n) => `k/${String(n).padStart(3, "0")}`);
@@ -211,10 +210,7 @@ test("counts stay exact while keys are created and deleted, and a later list doe
     const change = keys.delete(key) && draw(2) === 0 ? { type: "delete" as const } : null;
     if (change === null) keys.add(key);
     const put = { type: "put" as const, value: new Uint8Array(0) };
-    await etcd.node.memory.propose(
-      { ...(change ?? put), key: bytes(key), condition },
-      deadlineIn(1000),
-    );
+    await etcd.node.memory.propose({ ...(change ?? put), key: bytes(key), condition });
     const revision = Math.max(1, states.push(keys) - 1 - draw(2) * draw(5));
     const [start, end] = [drawKey(), ["k4", "\0"][draw(2)] ?? ""];
     const page = { limit: BigInt(1 + draw(6)), keysOnly: true, countOnly: draw(5) === 0 };

@@ -29,7 +29,6 @@ import { makeEtcd, makeServer, type TestEtcd } from "../../../testing/api/grpc/e
 import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
 import { makeDirectory } from "../../../testing/auth/auth.ts";
-import { deadlineIn } from "../../runtime/index.ts";
 import { TaskQueue } from "../../service/index.ts";
 
 const KV = "etcdserverpb.KV";
@@ -202,7 +201,7 @@ test("a watch that opens after its stream has failed is closed again", async () 
   node.memory.gate = Promise.resolve();
   node.phaseNow = "removed";
   const lease = { type: "put", key: bytes("a"), value: bytes(""), condition: { type: "none" } };
-  await node.memory.propose(lease as Parameters<typeof node.memory.propose>[0], deadlineIn(1));
+  await node.memory.propose(lease as Parameters<typeof node.memory.propose>[0]);
   assert.equal(await call.next(), null);
   node.phaseNow = "serving";
   hold.resolve();

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryNode } from "../../../testing/service/memory-node.ts";
-import { deadlineIn } from "../../runtime/index.ts";
 import type { Command } from "../types.ts";
 
 /** Returns a command whose users look as if the key with this one-letter ID encrypted them. */
@@ -12,7 +11,7 @@ function setUsers(version: number, keyId: string, isResealed = false): Command {
 test("users change only from their latest version, with the current key, in a writable store", async () => {
   const { memory } = new MemoryNode();
   const outcomeOf = async (command: Command): Promise<string> => {
-    const result = await memory.propose(command, deadlineIn(1000));
+    const result = await memory.propose(command);
     return result.type === "failed" ? result.code : "OK";
   };
   const settings = { featureVersion: 1, sealingKey: { id: "b", fingerprint: "f" } };

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, until } from "../../../testing/api/http/api.ts";
+import { farDeadline } from "../../../testing/replica/deadline.ts";
 import { codeOf, ReplicaError } from "../../replica/index.ts";
-import { deadlineIn } from "../../runtime/index.ts";
 
 const condition = { type: "none" } as const;
 
@@ -20,7 +20,7 @@ async function open(quota: { readonly keys?: number; readonly bytes?: number }) 
   const { service } = api.setup;
   const { memory } = api.node;
   service.quotas.follow([{ prefix: "q/", ...quota }]);
-  const context = { identity: service.gate.authenticate(api.bearer()), deadline: deadlineIn(5000) };
+  const context = { identity: service.gate.authenticate(api.bearer()), deadline: farDeadline() };
   return {
     ...{ service, memory, context, [Symbol.asyncDispose]: () => api[Symbol.asyncDispose]() },
     set: (key: string, length = 1) =>

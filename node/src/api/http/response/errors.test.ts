@@ -13,7 +13,6 @@ import type { InjectOptions } from "fastify";
 import Value from "typebox/value";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
 import { CryptoError } from "../../../crypto/index.ts";
-import { deadlineIn } from "../../../runtime/index.ts";
 
 const codes = Object.keys(errorTable) as ErrorCode[];
 
@@ -159,7 +158,7 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
   },
   DEMOTED: {
     prepare: async ({ node }) => {
-      await node.memory.propose({ type: "archive", step: { type: "demote" } }, deadlineIn(1000));
+      await node.memory.propose({ type: "archive", step: { type: "demote" } });
     },
     request: put,
   },
@@ -224,10 +223,7 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
     prepare: async ({ node }) => {
       const condition = { type: "none" } as const;
       const command = { type: "put", key: Buffer.from("a"), value: Buffer.alloc(40), condition };
-      await node.memory.propose(
-        command as Parameters<typeof node.memory.propose>[0],
-        deadlineIn(1),
-      );
+      await node.memory.propose(command as Parameters<typeof node.memory.propose>[0]);
     },
     request: get,
   },

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, problemOf, until } from "../../../../testing/api/http/api.ts";
-import { deadlineIn } from "../../../runtime/index.ts";
 
 test("a put returns 201 with the revision as ETag, and 200 when the key existed", async () => {
   await using api = await makeApi();
@@ -263,7 +262,7 @@ test("a value that can't be decrypted gets VALUE_UNREADABLE, and the log omits t
     value,
     condition: { type: "none" },
   } as const;
-  await api.node.memory.propose(command, deadlineIn(1000));
+  await api.node.memory.propose(command);
   const got = await api.send({ url: "/v1/kv/k" });
   assert.equal(problemOf(got).code, "VALUE_UNREADABLE");
   assert.match(api.logged.join(""), /"code":"VALUE_UNREADABLE"/);

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { headers } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
 import { makeApi, problemOf } from "../../../../testing/api/http/api.ts";
-import { deadlineIn } from "../../../runtime/index.ts";
 
 function grant(body: object): InjectOptions {
   return {
@@ -122,10 +121,13 @@ test("a client can't renew, revoke or attach keys to an empty lease of a client 
   await api.send(grant({ id: "18446744073709551615", ttlMs: 5000 }));
   const url = "/v1/leases/18446744073709551615";
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);
-  await api.node.memory.propose(
-    { type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 },
-    deadlineIn(1),
-  );
+  await api.node.memory.propose({
+    type: "grantLease",
+    lease: 7n,
+    ttlMs: 5000,
+    owner: "x",
+    leasesMax: 9,
+  });
   assert.equal((await api.send({ url, headers: { authorization } })).statusCode, 200);
   const leased = { type: "put", key: "app/a", value: "", lease: "7" };
   for (const request of [
@@ -157,11 +159,8 @@ test("a lagging node doesn't mistake a lease ID's former owner for its current o
   const catchUp = memory.readBarrier.bind(memory);
   memory.readBarrier = async (deadline) => {
     memory.readBarrier = catchUp;
-    await memory.propose({ type: "revokeLease", lease: 7n }, deadlineIn(1));
-    await memory.propose(
-      { type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 },
-      deadlineIn(1),
-    );
+    await memory.propose({ type: "revokeLease", lease: 7n });
+    await memory.propose({ type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 });
     return await catchUp(deadline);
   };
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);
