@@ -91,11 +91,12 @@ async function readCalls(frames: readonly Frame[]): Promise<readonly unknown[]> 
   const handlers = Object.fromEntries(Object.keys(FORMATS).map((one) => [one, handlerOf(one)]));
   const position = { index: 2 ** 40, revision: 0, compactRevision: 0, stateIndex: 0, state: null };
   const local = { handlers: handlers as unknown as Handlers, position: () => position };
-  // The clock is far behind, so that no recorded call has lost time in transit.
-  const early = { ...runtime, monotonicMs: () => -(2 ** 40) };
-  const session = new ShardServer({ runtime: early } as unknown as ShardsOptions, local).accept(
+  const clock = { ...runtime };
+  const session = new ShardServer({ runtime: clock } as unknown as ShardsOptions, local).accept(
     channel,
   );
+  // Set the clock far back, so that no recorded call has lost time in transit.
+  clock.monotonicMs = () => -(2 ** 40);
   for (const { body } of frames) session.onFrame(body);
   await setImmediate();
   return calls;

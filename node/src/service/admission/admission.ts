@@ -1,3 +1,15 @@
+/**
+ * The admission path, which every call of every API takes. A method declares its `MethodRules`, and
+ * a transport reports what the call receives, holds and sends. The decisions are all made here:
+ *
+ * 1. Before the body is read: authentication, the client's limits, and the method's verb.
+ * 2. Everything that is received, held or sent counts against the memory budget and the rates.
+ * 3. Each message waits for its client's turn, and is authorized under the current policies.
+ * 4. A rejection is recorded in the audit log.
+ *
+ * No decision depends on a call's connection, because a proxy puts many clients' calls on one.
+ */
+
 import { isDeepStrictEqual } from "node:util";
 import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
