@@ -27,6 +27,7 @@ export class HistoryCursor implements RowSource {
   readonly #revision: Revision;
   /** The number of rows read per engine call. A seek skips further versions of the same key. */
   readonly #rowsMax: number;
+  readonly #endsSlice: () => boolean;
   #batch: readonly EngineRow[] = [];
   #at = 0;
   #isEnded = false;
@@ -45,6 +46,8 @@ export class HistoryCursor implements RowSource {
       readonly past: PastVersions;
       readonly revision: Revision;
       readonly rowsMax: number;
+      /** Counts a batch without a match, and reports whether the scan should yield now. */
+      readonly endsSlice: () => boolean;
     },
   ) {
     this.#path = path;
@@ -53,6 +56,7 @@ export class HistoryCursor implements RowSource {
     this.#past = bounds.past;
     this.#revision = bounds.revision;
     this.#rowsMax = bounds.rowsMax;
+    this.#endsSlice = bounds.endsSlice;
   }
 
   /**
@@ -60,13 +64,15 @@ export class HistoryCursor implements RowSource {
    * revision, or a newer one from which the caller finds that version.
    */
   next(): CursorResult {
-    if (this.#at >= this.#batch.length && !this.#fill()) return null;
-    while (this.#at < this.#batch.length) {
-      const row = this.#batch[this.#at];
-      this.#at += 1;
-      const found = row === undefined ? undefined : this.#visible(row);
-      if (found !== undefined) return found;
-    }
+    do {
+      if (this.#at >= this.#batch.length && !this.#fill()) return null;
+      while (this.#at < this.#batch.length) {
+        const row = this.#batch[this.#at];
+        this.#at += 1;
+        const found = row === undefined ? undefined : this.#visible(row);
+        if (found !== undefined) return found;
+      }
+    } while (!this.#endsSlice());
     return undefined;
   }
 

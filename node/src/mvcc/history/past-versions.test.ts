@@ -6,7 +6,8 @@ import { TAG_HISTORY, TAG_PACKED_HISTORY, tagRange, toRevision } from "../../kv/
 import type { Engine } from "../engine.ts";
 import { READER_DEFAULTS } from "../read/range-scanner.ts";
 import { EngineReader } from "../read/state-reader.ts";
-import { StateMachine } from "../state-machine.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
+import { storedSegments } from "./segments.ts";
 
 const VERSIONS = 3000;
 /** Maximum number of iterator steps that a historical read may take. */
@@ -126,4 +127,20 @@ test("a scan at a recent revision skips the keys that were deleted before it", a
   const found = page.rows.map(({ key }) => Buffer.from(key).toString());
   assert.deepEqual(found, ["lock/holder", "lock/waiter"]);
   assert.ok(steps() <= STEPS_MAX, `${steps()} steps`);
+});
+
+test("a historical scan doesn't yield more often because the history has many segments", async () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, historySegmentBytes: 1 });
+  applyAll(state, put("old", "v"));
+  const keys = Array.from({ length: 1000 }, (_, at) => `key ${at}`);
+  applyAll(state, ...keys.flatMap((key) => [put(key, "v"), remove(key)]));
+  assert.ok(storedSegments(engine).length > 64);
+  let turns = 0;
+  const defer = async (): Promise<void> => void turns++;
+  const reader = new EngineReader(engine, { ...READER_DEFAULTS, recentEventBytes: 0, defer });
+  const page = await reader.scan({ ...EVERYTHING, revision: toRevision(1) });
+  assert.ok(page.type === "page" && page.rows.length === 1);
+  const turnsMax = (2 * countRows(engine, TAG_HISTORY)) / READER_DEFAULTS.rowsPerSlice;
+  assert.ok(turns <= turnsMax, `${turns} turns`);
 });

@@ -248,7 +248,11 @@ export class RangeScanner {
       });
     const past = this.#views.openPast({ revision, ceiling: this.#ceiling }, opened);
     const rowsMax = Math.max(HISTORY_ROWS_MIN, Math.ceil(this.#options.historyRows / views.length));
-    const bounds = { past: past.versions, revision, rowsMax };
+    // Each move between shards adds a segment. Their batches are then too small to yield after each.
+    const batchesPerSlice = Math.ceil(this.#options.rowsPerSlice / rowsMax);
+    let batches = 0;
+    const endsSlice = (): boolean => ++batches % batchesPerSlice === 0;
+    const bounds = { past: past.versions, revision, rowsMax, endsSlice };
     return {
       ...past,
       cursors: views.map(
