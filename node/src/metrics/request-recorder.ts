@@ -17,7 +17,7 @@ export const requestCountDoc: MetricDoc = {
   type: "counter",
   unit: "items",
   labels: ["method", "route", "code"],
-  help: "Finished HTTP requests. The label code is the error code, or OK.",
+  help: "Finished HTTP requests. The label code is the error code, OK, or CANCELED if the client left.",
 };
 
 export const requestDurationDoc: MetricDoc = {

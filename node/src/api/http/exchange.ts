@@ -32,7 +32,7 @@ import type { PiecesResponse, Response, Route, StreamResponse } from "./route.ts
 export interface RequestMetrics {
   /**
    * Records a finished request. Its `route` is the OpenAPI path, or "unknown" if there is none. Its
-   * `code` is the error code, or "OK" for a success.
+   * `code` is the error code, "OK" for a success, or "CANCELED" if the client left.
    */
   finished(request: {
     readonly method: string;
@@ -211,7 +211,9 @@ export class Exchange implements CallSource {
     const response = problemResponse(apiError, this.requestId, this.#options.facts.clusterId());
     // Close the connection after a node error. Behind a Service, a new one can reach another node.
     this.#isLast ||= concernsNode(apiError.code);
-    this.#end(response.status, apiError.code, apiError);
+    // A deadline also passes when its client leaves, which says nothing about the store.
+    const isCanceled = apiError.code === "DEADLINE_EXCEEDED" && this.socket.destroyed;
+    this.#end(response.status, isCanceled ? "CANCELED" : apiError.code, apiError);
     // If the status was already sent, closing the connection is the only way to signal failure.
     if (this.#response.headersSent) this.#response.destroy();
     else this.#write(response.status, response.headers, response.body);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
@@ -155,6 +156,22 @@ test("a client that disconnects during its upload leaves no state behind", async
   wire.socket.destroy();
   await until(() => on.api.server.inFlight === 0);
   assert.equal(on.api.node.memory.proposals, 0);
+});
+
+test("a request whose client disconnects isn't counted as a timeout", async () => {
+  await using on = await listen();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  on.api.node.memory.gate = promise;
+  const accepted = once(on.api.server.app.server, "connection");
+  const wire = await on.open();
+  const [socket] = await accepted;
+  wire.send("GET /v1/kv?prefix=a HTTP/1.1", HOST, on.auth);
+  await until(() => on.api.node.memory.barriers === 1);
+  wire.socket.resetAndDestroy();
+  await new Promise((closed) => socket.once("close", closed));
+  resolve();
+  await until(() => on.api.server.inFlight === 0);
+  assert.equal(on.api.finished.at(-1), "CANCELED");
 });
 
 test("requests beyond the in-flight limit get OVERLOADED, but health probes don't", async () => {

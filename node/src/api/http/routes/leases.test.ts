@@ -139,6 +139,9 @@ test("a client can't renew, revoke or attach keys to an empty lease of a client 
     const rejected = await api.send({ ...request, headers: { authorization } });
     assert.equal(problemOf(rejected).code, "FORBIDDEN", `${request.url}`);
   }
+  const retried = { ...put("app/a?lease=7"), headers: { authorization, "idempotency-key": "a" } };
+  for (const attempt of ["first attempt", "retry"])
+    assert.equal(problemOf(await api.send(retried)).code, "FORBIDDEN", attempt);
   assert.equal((await api.send(put("app/a?lease=7"))).statusCode, 201);
 });
 
