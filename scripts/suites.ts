@@ -93,11 +93,12 @@ export const suites: readonly Suite[] = [
   { name: "console", tier: "test-integration", findObstacle: whyNoBrowser },
   { name: "etcd", tier: "test-integration", findObstacle: needs("etcd", "etcdctl") },
   { name: "s3", tier: "test-integration", findObstacle: needs("micromamba") },
+  { name: "costs", tier: "test-integration", findObstacle: needs("g++") },
   { name: "security", tier: "test-integration" },
   { name: "operator-process", tier: "test-integration" },
   { name: "operator", tier: "test-integration", fileMinutesMax: 60 },
 
-  { name: "simulation", tier: "test" },
+  { name: "simulation", tier: "test", fileMinutesMax: 90 },
   { name: "smoke", tier: "test" },
   { name: "unit", tier: "test" },
   { name: "paper", tier: "test" },
