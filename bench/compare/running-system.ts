@@ -62,6 +62,14 @@ export function anonymousBytes(pids: readonly number[]): readonly number[] {
   return pids.map((pid) => statusBytes(pid, "RssAnon"));
 }
 
+/** Returns each process's resident memory in bytes, with shared pages divided among their users. */
+export function proportionalBytes(pids: readonly number[]): readonly number[] {
+  return pids.map((pid) => {
+    const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, "latin1");
+    return Number(/^Pss:\s+(\d+) kB/m.exec(rollup)?.[1] ?? 0) * 1024;
+  });
+}
+
 /** Returns the milliseconds since a process started, with a resolution of 10 ms. */
 export function processAgeMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");

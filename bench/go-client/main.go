@@ -236,6 +236,7 @@ func main() {
 		"contend":  contend,
 		"failover": func(string) { failover() },
 		"flood":    flood,
+		"idle":     func(string) { idle() },
 		"quiet":    func(string) { quiet() },
 		"steady":   func(string) { steady() },
 		"users":    func(string) { enableUsers() },

@@ -69,6 +69,21 @@ func steady() {
 	}))
 }
 
+// idle opens order.Keys watches that get no events, each on its own stream as an API server's are.
+// It prints the members' CPU time for each second.
+func idle() {
+	client := must(etcd.New(etcd.Config{Endpoints: order.Endpoints, Token: order.Token}))
+	for n := range order.Keys {
+		<-etcd.NewWatcher(client).Watch(ctx, fmt.Sprintf("idle/%d/", n),
+			etcd.WithPrefix(), etcd.WithProgressNotify(), etcd.WithCreatedNotify())
+	}
+	time.Sleep(time.Duration(order.WarmUpSeconds * float64(time.Second)))
+	before := cpuMicros()
+	time.Sleep(time.Duration(order.Seconds * float64(time.Second)))
+	perSecond := (cpuMicros() - before) / order.Seconds
+	check(json.NewEncoder(os.Stdout).Encode(map[string]any{"cpuMicros": perSecond}))
+}
+
 // pace starts order.PerSecond operations each second, and returns their sorted latencies in ms.
 func pace(run operation, seconds float64) []float64 {
 	start, latencies := time.Now(), make([]float64, int(order.PerSecond*seconds))

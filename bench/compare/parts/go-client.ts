@@ -4,6 +4,7 @@
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { ApiServer, apiServerPolicies } from "../api-server.ts";
 import {
@@ -24,6 +25,7 @@ import { inRounds } from "../rounds.ts";
 import { cpuSeconds, PORT_OFFSET, type RunningSystem, residentBytes } from "../running-system.ts";
 import { table } from "../table.ts";
 import { createTlsFiles } from "../tls-files.ts";
+import { measureFootprint } from "./footprint.ts";
 import { measureSteady } from "./steady.ts";
 
 const execute = promisify(execFile);
@@ -78,7 +80,7 @@ export async function runLoad(
 ): Promise<Result> {
   const { system, token, caFile } = on.target;
   const load = system === "etcd" ? requested.load.replace("http", "grpc") : requested.load;
-  const endpoints = /^(grpc|contend|failover|steady)/.test(load)
+  const endpoints = /^(grpc|contend|failover|idle|steady)/.test(load)
     ? on.etcdEndpoints
     : on.target.endpoints;
   const order = JSON.stringify({ ...requested, load, endpoints, token, pids: on.pids() });
@@ -154,7 +156,10 @@ async function runOnBoth(
 }
 
 async function measureClients(context: BenchContext, both: Both<RunningSystem>) {
-  const steady = await measureSteady(context, both, (on, load) => runLoad(context, on, load));
+  const run = (on: RunningSystem, load: Load): Promise<Result> => runLoad(context, on, load);
+  const footprint = await measureFootprint(context, both, run);
+  context.say(footprint);
+  const steady = await measureSteady(context, both, run);
   context.say(steady.text);
   const fill = { ...small, load: "grpc fill", keys: KEYS };
   for (const { valueBytes } of [small, object])
@@ -163,8 +168,14 @@ async function measureClients(context: BenchContext, both: Both<RunningSystem>) 
   await runOnBoth(context, both, { ...fill, load: "grpc put", seconds });
   const rows: Measured[] = [];
   for (const row of clientRows) rows.push(await compare(context, both, row));
-  const resident = systemsOf(both).map(({ pids }) => mebibytes(Math.max(...residentBytes(pids()))));
-  return { steady, rows, resident };
+  const resident = (): string => {
+    const most = ({ pids }: RunningSystem): string => mebibytes(Math.max(...residentBytes(pids())));
+    return `${most(both.kvcluster)} MiB (${both.etcd === null ? "–" : most(both.etcd)})`;
+  };
+  const [loaded, restSeconds] = [resident(), 3 * context.sizes.firstSeconds];
+  await setTimeout(1000 * restSeconds);
+  const memory = `Afterwards, a node has up to ${loaded} resident, and ${restSeconds} s later ${resident()}.`;
+  return { footprint, steady, rows, memory };
 }
 
 async function measureApiServers(context: BenchContext): Promise<Measured> {
@@ -214,14 +225,14 @@ function cellsOf(row: Measured): string[] {
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  const { steady, rows, resident } = await withBoth(context, (both) =>
+  const { footprint, steady, rows, memory } = await withBoth(context, (both) =>
     measureClients(context, both),
   );
   rows.push(await measureApiServers(context));
-  const [ours, etcd = "–"] = resident;
-  const memory = `Afterwards, a node has up to ${ours} MiB resident (${etcd}).`;
   const rates = table(HEAD, rows.map(cellsOf));
-  const text = `${steady.text}\n\n${rates}\n\netcd's numbers are in parentheses. ${memory}`;
+  const text = [steady.text, footprint, rates, `etcd's numbers are in parentheses. ${memory}`].join(
+    "\n\n",
+  );
   const bars = rows.map((row) => ({ title: row.title, ratio: ratioOf(row, rateOf) ?? 0 }));
   const benchmark = ratioChart("Requests per second, relative to etcd", bars, "more");
   return { text, charts: { steady: steady.chart, benchmark } };
