@@ -44,7 +44,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/config": below.l2,
   "node/runtime": ["node/replica"],
   "node/service": [...below.l2, "node/runtime", "node/config", "node/shards", "node/archive"],
-  "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
+  "node/auth": ["protocol", "node/runtime", "node/tls", "node/config", "node/service"],
   // APIs can't import the replica or encryption, so they can't bypass the service.
   "node/api/http1": [],
   "node/api/listener": ["node/service"],

@@ -2,8 +2,7 @@
  * Reads the files for access control: secrets, public keys and policies. It rejects a file that
  * other users could change, or a secret that they could read. Errors never quote file contents.
  */
-import { constants, type Stats } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import { closeSync, constants, fstatSync, openSync, readFileSync, type Stats } from "node:fs";
 import { POLICY_FILE_BYTES_MAX } from "@kvcluster/protocol";
 import { AuthConfigurationError } from "./failures.ts";
 
@@ -56,8 +55,8 @@ function checkWritable(path: string, stats: Stats, ownUid: number): void {
   if (problem !== null) throw new AuthConfigurationError(`${path} ${problem}`);
 }
 
-async function readChecked(handle: FileHandle, path: string, secret: boolean): Promise<Buffer> {
-  const stats = await handle.stat();
+function readChecked(file: number, path: string, secret: boolean): Buffer {
+  const stats = fstatSync(file);
   if (!stats.isFile()) throw new AuthConfigurationError(`${path} is not a regular file`);
   // Check against the effective user, which opened the file. Windows has no users or modes.
   if (process.geteuid !== undefined) {
@@ -69,23 +68,24 @@ async function readChecked(handle: FileHandle, path: string, secret: boolean): P
       `${path} has ${stats.size} bytes, more than the limit of ${AUTH_FILE_BYTES_MAX}`,
     );
   }
-  return handle.readFile();
+  return readFileSync(file);
 }
 
-async function openAndRead(path: string, secret: boolean): Promise<Buffer> {
-  let handle: FileHandle;
+/** Polling keeps the files cached, so the thread pool's wake-ups would cost far more than this. */
+function openAndRead(path: string, secret: boolean): Buffer {
+  let file: number;
   try {
     // Without O_NONBLOCK a named pipe instead of the file would hang the start.
-    handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new AuthConfigurationError(`cannot read ${path}: ${why}`, { cause });
   }
   try {
     // Check the mode of the open file, so that nothing can be swapped between check and read.
-    return await readChecked(handle, path, secret);
+    return readChecked(file, path, secret);
   } finally {
-    await handle.close();
+    closeSync(file);
   }
 }
 
@@ -95,7 +95,7 @@ async function openAndRead(path: string, secret: boolean): Promise<Buffer> {
  * @throws AuthConfigurationError naming the file
  */
 export async function readSecretFile(path: string): Promise<Buffer> {
-  const bytes = await openAndRead(path, true);
+  const bytes = openAndRead(path, true);
   if (bytes.at(-1) !== 0x0a) return bytes;
   return bytes.subarray(0, bytes.at(-2) === 0x0d ? -2 : -1);
 }
@@ -105,7 +105,7 @@ export async function readSecretFile(path: string): Promise<Buffer> {
  * @throws AuthConfigurationError naming the file
  */
 export async function readTextFile(path: string): Promise<string> {
-  const bytes = await openAndRead(path, false);
+  const bytes = openAndRead(path, false);
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
   } catch (cause) {

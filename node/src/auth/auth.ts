@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import type { Quota } from "@kvcluster/protocol";
 import type { AuthConfig, PeerTlsConfig, TlsConfig } from "../config/index.ts";
+import { Ticker } from "../runtime/index.ts";
 import type { Authorizer, LoginRenewals } from "../service/index.ts";
 import { readTextFile } from "./auth-files.ts";
 import { createTokenAuthorizer } from "./authorizer.ts";
@@ -56,6 +57,8 @@ export interface AuthOptions {
   readonly log: AuthLog;
   /** Returns the current time in milliseconds since 1970. */
   readonly nowMs: () => number;
+  /** The node's timer. By default, a new one is started. */
+  readonly every?: Ticker["every"];
 }
 
 /** Maximum length of a token in characters. It's large because tokens may list many groups. */
@@ -191,8 +194,8 @@ function warnOfUnmatchablePolicies(rules: AuthRules, log: AuthLog): void {
  * @throws AuthConfigurationError when one cannot be used: a node must not start with partial rules
  */
 export async function openAuth(options: AuthOptions): Promise<Auth> {
-  const { config, log, nowMs } = options;
-  const watch = { intervalMs: config.reloadMs, settleMs: SETTLE_MS, log };
+  const { config, log, nowMs, every = new Ticker().every } = options;
+  const watch = { intervalMs: config.reloadMs, settleMs: SETTLE_MS, log, every };
   const failures = createFailureLog(log, nowMs);
   const keys = await loadWatchedKeys(config.keys, { ...watch, nowMs, failures });
   const policies = await loadWatched(policySource(config.policiesFile), watch);
@@ -223,7 +226,7 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
     });
   }
   // Expire cached tokens on a timer, since an idle node has no requests that would do so.
-  const forgetting = setInterval(() => verifier.forgetOld(nowMs()), RECENT_HEADERS_MS).unref();
+  const stopForgetting = every(RECENT_HEADERS_MS, () => verifier.forgetOld(nowMs()));
   return {
     authorizer: createTokenAuthorizer({ verifier, logIn, failures, nowMs }),
     logins: loginsOf(verifier, options),
@@ -258,7 +261,7 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
       await Promise.all([...watched, ...certificates].map((one) => one?.poll()));
     },
     close: () => {
-      clearInterval(forgetting);
+      stopForgetting();
       for (const one of [...watched, ...certificates]) one?.close();
     },
   };

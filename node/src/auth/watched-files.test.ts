@@ -9,6 +9,7 @@ import {
   type RecordingLog,
   silentLog,
 } from "../../testing/auth/auth.ts";
+import { Ticker } from "../runtime/index.ts";
 import { loadWatched, type WatchedFiles, type WatchedSource } from "./watched-files.ts";
 
 /** A long polling interval, so that only explicit calls of `poll` read the files. */
@@ -34,7 +35,12 @@ async function watchNumber(
   file: string,
   log: RecordingLog = makeRecordingLog(),
 ): Promise<{ watch: WatchedFiles<number>; changes: number[]; log: RecordingLog }> {
-  const watch = await loadWatched(numberIn(file), { intervalMs: INTERVAL_MS, settleMs: 0, log });
+  const watch = await loadWatched(numberIn(file), {
+    every: new Ticker().every,
+    intervalMs: INTERVAL_MS,
+    settleMs: 0,
+    log,
+  });
   const changes: number[] = [];
   watch.start(() => changes.push(watch.current()));
   return { watch, changes, log };
@@ -117,7 +123,12 @@ test("a changed file is reloaded only once two reads return the same content, in
       return { digest, make: () => reads };
     },
   };
-  const watch = await loadWatched(source, { intervalMs: INTERVAL_MS, settleMs: 0, log: silentLog });
+  const watch = await loadWatched(source, {
+    every: new Ticker().every,
+    intervalMs: INTERVAL_MS,
+    settleMs: 0,
+    log: silentLog,
+  });
   const changes: number[] = [];
   watch.start(() => changes.push(watch.current()));
   await watch.poll();
@@ -146,7 +157,7 @@ test("a failed first load throws, and starts no watch", async () => {
 test("the files are polled at every interval", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "1");
-  const options = { intervalMs: 5, settleMs: 0, log: silentLog };
+  const options = { every: new Ticker().every, intervalMs: 5, settleMs: 0, log: silentLog };
   const watch = await loadWatched(numberIn(file), options);
   const changed = new Promise<void>((resolve) => watch.start(resolve));
   writeFileSync(file, "2");

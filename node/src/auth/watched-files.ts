@@ -4,6 +4,7 @@
  * every file system. Invalid new content never replaces a valid old value.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import type { Service } from "../service/index.ts";
 import type { AuthLog } from "./failures.ts";
 
 /** A source's current content: a digest of it, and a function that builds the value. */
@@ -31,6 +32,7 @@ export interface WatchedSource<T> {
 export interface WatchOptions {
   /** How often the files are checked. */
   readonly intervalMs: number;
+  readonly every: Service["every"];
   /**
    * How long new content must stay unchanged before it's used. A half-written policy file may end
    * in the middle of a key prefix, and so grant more than intended.
@@ -137,7 +139,7 @@ export async function loadWatched<T>(
 ): Promise<WatchedFiles<T>> {
   const state = await loadFirst(source, options.log);
   const listeners: (() => void)[] = [];
-  let timer: NodeJS.Timeout | undefined;
+  let stopPolls: (() => void) | undefined;
   let underway: Promise<void> | null = null;
 
   async function reload(): Promise<void> {
@@ -155,7 +157,7 @@ export async function loadWatched<T>(
     current: () => state.value,
     start: (onChange) => {
       listeners.push(onChange);
-      timer ??= setInterval(() => void poll(), options.intervalMs).unref();
+      stopPolls ??= options.every(options.intervalMs, () => void poll());
     },
     poll,
     counters: () => ({
@@ -163,6 +165,6 @@ export async function loadWatched<T>(
       failures: state.failures,
       stale: state.problem !== null,
     }),
-    close: () => clearInterval(timer),
+    close: () => stopPolls?.(),
   };
 }

@@ -4,9 +4,12 @@
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import type { ServiceRuntime } from "../replica/index.ts";
 
 /** The time between checks. The minimum is about one scheduler time slice on a busy node. */
-const CHECK_MS = { min: 10, max: 250 };
+const CHECK_MS = { min: 10, max: 100 };
+/** A node that has worked for less than this since the last check has allocated little. */
+const BUSY_MS_MIN = 2;
 /** Faster than a node can fill memory. With room to spare, it checks less often, to save CPU time. */
 const BYTES_PER_MS_MAX = 2 * 2 ** 20;
 /** The node is near its limit if less than this is free. Mapped files count as used. */
@@ -20,13 +23,17 @@ function allocatedBytes(): number {
 }
 
 /** Forces garbage collections near the memory limit, until the process ends. */
-export function collectNearLimit(memoryBytes: number): void {
+export function collectNearLimit(memoryBytes: number, runtime: ServiceRuntime): void {
   setFlagsFromString("--expose-gc");
   // Free Buffers synchronously. A background thread is too late if the pod is short of CPU.
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
   const collect: () => void = runInNewContext("gc");
   let lowestBytes = allocatedBytes();
+  let busyMs = 0;
+  let stopTimer: (() => void) | undefined;
   const check = (): void => {
+    stopTimer?.();
+    busyMs = runtime.busyMs();
     const bytes = allocatedBytes();
     const spareBytes = memoryBytes - process.memoryUsage.rss() - FREE_BYTES_MIN;
     lowestBytes = Math.min(lowestBytes, bytes);
@@ -35,7 +42,12 @@ export function collectNearLimit(memoryBytes: number): void {
       lowestBytes = allocatedBytes();
     }
     const safeMs = Math.floor(spareBytes / BYTES_PER_MS_MAX);
-    setTimeout(check, Math.min(CHECK_MS.max, Math.max(CHECK_MS.min, safeMs))).unref();
+    if (safeMs >= CHECK_MS.max) return;
+    const next = spareBytes < 2 * FREE_BYTES_MIN ? check : checkIfBusy;
+    stopTimer = runtime.after(Math.max(CHECK_MS.min, safeMs), next, "background");
   };
-  check();
+  const checkIfBusy = (): void => {
+    if (runtime.busyMs() - busyMs >= BUSY_MS_MIN) check();
+  };
+  runtime.every(CHECK_MS.max, checkIfBusy);
 }

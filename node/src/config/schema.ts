@@ -92,11 +92,14 @@ const timeoutsSchema = section({
       default: 30_000,
     },
   ),
-  keepAliveMs: milliseconds("How long an idle HTTP connection is kept open.", {
-    min: 0,
-    max: 3_600_000,
-    default: 72_000,
-  }),
+  keepAliveMs: milliseconds(
+    "How long an idle HTTP/1.1 or anonymous gRPC connection is kept open.",
+    {
+      min: 0,
+      max: 3_600_000,
+      default: 72_000,
+    },
+  ),
   shutdownGraceMs: milliseconds("Time limit for requests in flight to finish after SIGTERM.", {
     min: 0,
     max: 3_600_000,
@@ -204,19 +207,19 @@ const compactionSchema = section({
 });
 
 const storageSchema = section({
-  blockCacheBytes: bytes("Size of RocksDB's block cache.", {
+  blockCacheBytes: bytes("Size of RocksDB's block cache under a heavy load.", {
     min: mebibyte,
     // RocksDB's binding takes the size modulo 2^32 (findings/rocksdb-cache-size-wraps.sh).
     max: 4095 * mebibyte,
     default: 32 * mebibyte,
   }),
-  writeBufferBytes: bytes("Size of RocksDB's write buffer (memtable).", {
+  writeBufferBytes: bytes("Size of RocksDB's write buffer (memtable) under a heavy load.", {
     min: mebibyte,
     max: gibibyte,
     default: 64 * mebibyte,
   }),
   recordCacheBytes: bytes(
-    "Size of the cache of recently written records, which speeds up overwrites.",
+    "Size of the cache of recently written records under a heavy load. It speeds up overwrites.",
     {
       min: mebibyte / 16,
       max: gibibyte,

@@ -91,7 +91,9 @@ const rules = {
   raft: {
     /** Resolution of Raft's clock. Other times are rounded up to it. */
     tickMs: derived("raft.heartbeatIntervalMs", ({ raft }) =>
-      Math.min(50, raft.heartbeatIntervalMs),
+      raft.heartbeatIntervalMs % 100 === 0 && raft.electionTimeoutMs % 100 === 0
+        ? 100
+        : Math.min(50, raft.heartbeatIntervalMs),
     ),
     /** Maximum size of the entries in a message to a follower (etcd's `MaxSizePerMsg`). */
     appendBytesMax: fixed(MIB, "memoryBytes"),

@@ -20,6 +20,7 @@ import {
   renderHistograms,
   storageBuckets,
 } from "./duration-histogram.ts";
+import { EventLoopDelay } from "./event-loop.ts";
 import { LeaderLog, MetricHistory } from "./history.ts";
 import { memoryMetrics } from "./memory-metrics.ts";
 import type { MetricsPage } from "./metrics-server.ts";
@@ -61,6 +62,7 @@ export interface Metrics extends MetricsPage, RequestMetrics {
   observeLogSync(seconds: number): void;
   /** Records how long it took to apply a batch of entries to the state. */
   observeApply(seconds: number): void;
+  readonly eventLoop: Pick<EventLoopDelay, "sample">;
   /**
    * Updates the metric history. Call it every second.
    * @param nowMs the time since 1970
@@ -110,8 +112,8 @@ export const metricGroups: readonly {
   ...pulledGroups,
 ];
 
-/** The sampling interval for Node's event-loop delay. */
-const EVENT_LOOP_SAMPLE_MS = 20;
+/** prom-client can't turn off its sampling of the event loop, which event-loop.ts replaces. */
+const NEVER_MS = 2 ** 30;
 
 export function takeSnapshot(sources: MetricsSources): Snapshot {
   const { node } = sources;
@@ -169,7 +171,7 @@ function register(registry: Registry, doc: MetricDoc, read: () => readonly Sampl
 
 function makeRegistry(requests: RequestRecorder, snapshot: () => Snapshot): Registry {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_MS });
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
   register(registry, requestCountDoc, () => requests.readCounts());
   for (const { metrics } of pulledGroups) {
     for (const metric of metrics) register(registry, metric, () => metric.read(snapshot()));
@@ -224,6 +226,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
     return snapshot;
   });
   registry.setDefaultLabels(labels);
+  const eventLoop = new EventLoopDelay(registry);
   let underway: Promise<string> | null = null;
   const stats = new MetricHistory();
   const leaders = new LeaderLog();
@@ -231,6 +234,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
   async function renderPage(): Promise<string> {
     try {
       snapshot = takeSnapshot(sources);
+      eventLoop.publish();
       return [
         await registry.metrics(),
         requests.renderDurations(),
@@ -255,6 +259,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
     finished: requests.finished,
     observeLogSync: logSync.observe,
     observeApply: apply.observe,
+    eventLoop,
     keepHistory: (nowMs) => {
       stats.tick(nowMs, () => ({
         ...requests.readTotals(),

@@ -88,6 +88,9 @@ export interface WriteOptions {
   readonly sync: boolean;
 }
 
+/** How busy a node is. It saves memory under a light load, and CPU time under a heavy one. */
+export type Load = "light" | "heavy";
+
 export interface Engine {
   /** The engine's directory, for error messages. */
   readonly path: string;
@@ -128,6 +131,8 @@ export interface Engine {
    * @param waits whether to return only when the flush is done. Default false.
    */
   suggestFlush(waits?: boolean): void;
+  /** Sizes the caches and write buffers, if there are any. They start at the sizes for "heavy". */
+  sizeFor?(load: Load): void;
   /** Returns the estimated size on disk, in bytes. It's cheap to call. */
   approximateBytes(): number;
   /** Closes the engine, which must not be used afterwards. Unsynced writes may still be lost. */

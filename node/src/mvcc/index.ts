@@ -13,6 +13,7 @@ export type {
   EngineLoader,
   EngineRange,
   EngineRow,
+  Load,
   WriteOptions,
 } from "./engine.ts";
 export { ITERATOR_BATCH_BYTES_MAX } from "./engine.ts";

@@ -32,7 +32,7 @@ import {
   toLogIndex,
 } from "../raft/index.ts";
 import type { Applied, ComparedHashes, ProposalResult, StateSummary } from "../replica/index.ts";
-import type { Engine } from "./engine.ts";
+import type { Engine, Load } from "./engine.ts";
 import { corrupt, decodeRow, newerVersion } from "./errors.ts";
 import { isCompactionPending, removeCompacted } from "./history/compaction.ts";
 import { HISTORY_SEGMENT_DEFAULTS } from "./history/segments.ts";
@@ -191,6 +191,14 @@ export class StateMachine {
   /** Whether compacted history is still waiting to be deleted by `removeCompacted`. */
   get isCompactionPending(): boolean {
     return isCompactionPending(this.#effects, this.#keepFrom);
+  }
+
+  /** Sizes the caches of the state and its engine. */
+  sizeFor(load: Load): void {
+    const { recordCacheBytes } = this.#options;
+    const lightBytes = Math.min(recordCacheBytes, STATE_MACHINE_DEFAULTS.recordCacheBytes);
+    this.#effects.resizeCache(load === "light" ? lightBytes : recordCacheBytes);
+    this.#engine.sizeFor?.(load);
   }
 
   /** Keeps `removeCompacted` from deleting the history at and after this revision. */

@@ -5,7 +5,7 @@
 import module from "node:module";
 
 /** The add-on's API version. Raise it with every change, so that an older build is ignored. */
-const INTERFACE_VERSION = 5;
+const INTERFACE_VERSION = 6;
 
 type Cipher = { readonly __native: "cipher" };
 type Scan = { readonly __native: "scan" };
@@ -55,29 +55,43 @@ export interface StorageAddon {
   closeTable(table: Table): void;
   /** Starts flushing the memtables. If `waits` is 1, it blocks until the flush is done. */
   startFlush(database: bigint, waits: 0 | 1): void;
+  /** Sets the block cache's capacity, up to its initial one. Empties a cache that is far above it. */
+  resizeCache(database: bigint, bytes: number): void;
   /** Changes options (`name=value;name=value`) of a database that nothing has used yet. */
   reopen(database: bigint, options: Uint8Array): void;
+}
+
+/** Returns unused memory to the system. A function does nothing on a platform that lacks it. */
+export interface MemoryAddon {
+  /** Starts an incremental garbage collection that also shrinks the calling thread's heap. */
+  shrinkHeap(): void;
+  /** Releases the free pages that `malloc` has kept. */
+  trim(): void;
 }
 
 /** The parts of the add-on. Each is null if it's unavailable. */
 export interface Addon {
   readonly cipher: CipherAddon | null;
+  readonly memory: MemoryAddon | null;
   readonly storage: StorageAddon | null;
   /** Why the add-on didn't load. Empty if it loaded. */
   readonly problem: string;
 }
 
+const NO_PARTS = { cipher: null, memory: null, storage: null };
+
 function load(path: string): Addon {
-  if (path === "off") return { cipher: null, storage: null, problem: "KV_ADDON is off" };
+  if (path === "off") return { ...NO_PARTS, problem: "KV_ADDON is off" };
   const requireHere = module.createRequire(import.meta.url);
   try {
     // The add-on links to this library by name, so it must be loaded first.
     requireHere("rocksdb/binding.js");
-    const loaded: CipherAddon | (CipherAddon & StorageAddon) = requireHere(path);
+    const loaded: MemoryAddon & (CipherAddon | (CipherAddon & StorageAddon)) = requireHere(path);
     if (loaded.version !== INTERFACE_VERSION) throw new Error("it's outdated: run make build");
-    return { cipher: loaded, storage: "getMany" in loaded ? loaded : null, problem: "" };
+    const storage = "getMany" in loaded ? loaded : null;
+    return { cipher: loaded, memory: loaded, storage, problem: "" };
   } catch (error) {
-    return { cipher: null, storage: null, problem: String(error).replace(/\n.*/s, "") };
+    return { ...NO_PARTS, problem: String(error).replace(/\n.*/s, "") };
   }
 }
 

@@ -7,29 +7,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import type { Runtime, ServiceRuntime } from "../replica/index.ts";
 import { Deadline, soon } from "../replica/index.ts";
-
-/** Runs tasks with the same period from one timer, because each wake-up costs CPU time. */
-function sharedIntervals(): Runtime["every"] {
-  const byPeriod = new Map<number, { timer: NodeJS.Timeout; tasks: Set<() => void> }>();
-  const start = (ms: number) => {
-    const tasks = new Set<() => void>();
-    const timer = setInterval(() => {
-      for (const task of tasks) task();
-    }, ms).unref();
-    return { timer, tasks };
-  };
-  return (ms, task) => {
-    const interval = byPeriod.get(ms) ?? start(ms);
-    const own = (): void => task();
-    byPeriod.set(ms, interval);
-    interval.tasks.add(own);
-    return () => {
-      if (!interval.tasks.delete(own) || interval.tasks.size > 0) return;
-      clearInterval(interval.timer);
-      byPeriod.delete(ms);
-    };
-  };
-}
+import { Ticker } from "./ticker.ts";
 
 /**
  * Creates the real timers and clocks.
@@ -41,7 +19,7 @@ export function createRealRuntime(onFatal: (error: Error) => never): ServiceRunt
       setImmediate(task);
     },
     soon,
-    every: sharedIntervals(),
+    every: new Ticker().every,
     after: (ms, task, kind) => {
       const timer = setTimeout(task, ms);
       if (kind === "background") timer.unref();

@@ -19,7 +19,9 @@ import {
 import { allowanceOf } from "./disk-allowances.ts";
 
 /** How often free space is checked. Clients can fill much of the reserve within a second. */
-const CHECK_MS = 250;
+const CHECK_MS = 200;
+/** Without writes, only another program can change the free space, so most checks are skipped. */
+const IDLE_CHECK_MS = 2000;
 const GIBIBYTE = 1024 ** 3;
 /** Deletes are rejected once less than this fraction (1/4) of the disk reserve is free. */
 const DELETE_DIVISOR = 4;
@@ -136,6 +138,8 @@ export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
   readonly #stop: () => void;
   #isLow = false;
+  /** The time until the next check. A write makes it due. */
+  #checkInMs = 0;
   #space: DiskSpace | null = null;
 
   constructor(options: DiskMonitorOptions) {
@@ -145,6 +149,7 @@ export class DiskMonitor {
 
   /** Returns an OVERLOADED error if too little space is free for `command`, otherwise null. */
   rejection(command: Command): ReplicaError | null {
+    this.#checkInMs = 0;
     if (!this.#isLow || this.#space === null) return null;
     const { path, freeBytesMin } = this.#options;
     const { freeBytes, sizeBytes } = this.#space;
@@ -164,6 +169,7 @@ export class DiskMonitor {
 
   /** Whether to accept a leader's entries. They may use up to half of the disk reserve. */
   takesEntries(): boolean {
+    this.#checkInMs = 0;
     return this.#keeps(ENTRIES_DIVISOR);
   }
 
@@ -205,6 +211,9 @@ export class DiskMonitor {
 
   #start(): () => void {
     const check = (): void => {
+      this.#checkInMs -= CHECK_MS;
+      if (this.#checkInMs > 0 && !this.#isLow) return;
+      this.#checkInMs = IDLE_CHECK_MS;
       this.#check().catch(this.#options.onError);
     };
     check();

@@ -39,6 +39,7 @@ import type { PeerQueries, ShardAccess } from "../service/index.ts";
 import { type QuotaUsage, Shards, type ShardsOptions } from "../shards/index.ts";
 import {
   type DataDir,
+  type Load,
   type OpenedStorage,
   openStorage,
   ROCKS_DEFAULTS,
@@ -242,6 +243,7 @@ export class KvNode implements NodeService {
   readonly #setup: KvNodeOptions;
   readonly #allowances: DiskAllowances;
   #running: Running | null = null;
+  #load: Load = "heavy";
   #isStarting = false;
   /** When the current drain ends, in monotonic ms. */
   #drainsUntilMs = Number.NEGATIVE_INFINITY;
@@ -361,6 +363,12 @@ export class KvNode implements NodeService {
     return new Promise((resolve) => running.opened.storage.openSnapshot(resolve, "backup"));
   }
 
+  /** Sizes the storage's caches, also if it's only opened later. */
+  sizeFor(load: Load): void {
+    this.#load = load;
+    this.#running?.opened.sizeFor(load);
+  }
+
   /** Returns the statistics of the peer connections, or null while the node is blank. */
   transportStats(): TransportStats | null {
     return this.#running?.transport.stats() ?? null;
@@ -473,6 +481,7 @@ export class KvNode implements NodeService {
     this.#isStarting = true;
     try {
       this.#running = await this.#run(identity);
+      if (this.#load === "light") this.sizeFor(this.#load);
     } catch (error) {
       const phase = haltedPhaseOf(error);
       if (phase === null || !(error instanceof Error)) throw error;

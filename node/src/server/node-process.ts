@@ -19,6 +19,7 @@ import type { Config } from "../config/index.ts";
 import { type Encryption, KmsPlugin, openEncryption, WrappedKeys } from "../crypto/index.ts";
 import {
   createMetrics,
+  EVENT_LOOP_SAMPLE_MS,
   type Metrics,
   type MetricsServer,
   startMetricsServer,
@@ -40,6 +41,7 @@ import {
   type DataDir,
   KEY_USE_FILE,
   LOGINS_FILE,
+  type Load,
   openDataDir,
   type StorageTiming,
 } from "../storage/index.ts";
@@ -61,6 +63,8 @@ export interface NodeProcessSetup {
 export interface NodeProcess {
   /** Where the API listens, `host:port`. */
   readonly httpAddress: string;
+  /** Sizes the storage's caches. A node that serves nothing has none. */
+  sizeFor?(load: Load): void;
   /** Transfers leadership, waits for requests in flight up to the grace period, and syncs. */
   stop(): Promise<void>;
 }
@@ -106,6 +110,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     tls: config.tls,
     log,
     nowMs: Date.now,
+    every: setup.runtime.every,
   });
   const peerCertificate = requirePeerCertificate(auth, config);
   const directory = openDirectory(setup);
@@ -158,30 +163,40 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     backup: () => node.backupStats(),
   });
   metrics = made;
-  const keeping = setInterval(() => tick(made, service, saveBindings), HISTORY_TICK_MS).unref();
+  const stopTicks = startTicks(setup, { metrics, service, saveBindings });
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
   service.userSync.start();
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
   return {
     httpAddress: servers.httpAddress,
+    sizeFor: (load) => node.sizeFor(load),
     stop: async () => {
       await stopAll({ node, auth, encryption, log, stopSavingLogins }, servers);
       await audit?.close();
-      clearInterval(keeping);
+      stopTicks();
     },
   };
 }
 
-function tick(
-  metrics: Metrics,
-  { tenants, users }: Service,
-  saveBindings: () => Promise<void>,
-): void {
-  metrics.keepHistory(Date.now());
-  tenants.refresh();
-  void users.saveBindings();
-  void saveBindings();
+/** Starts the periodic work that belongs to no component. Returns a function that stops it. */
+function startTicks(
+  { runtime }: NodeProcessSetup,
+  parts: Pick<ServerParts, "metrics" | "service"> & { saveBindings(): Promise<void> },
+): () => void {
+  const { metrics, service, saveBindings } = parts;
+  const stops = [
+    runtime.every(EVENT_LOOP_SAMPLE_MS, () => metrics.eventLoop.sample(runtime.monotonicMs())),
+    runtime.every(HISTORY_TICK_MS, () => {
+      metrics.keepHistory(Date.now());
+      service.tenants.refresh();
+      void service.users.saveBindings();
+      void saveBindings();
+    }),
+  ];
+  return () => {
+    for (const stop of stops) stop();
+  };
 }
 
 function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog | null> {

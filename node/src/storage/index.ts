@@ -1,6 +1,7 @@
 // A member's data on disk: the Raft log (log/, like etcd's WAL), RocksDB under the MVCC store
 // (engine/), the thread that writes both (writer/), and the data directory (data-dir/).
 
+export type { Load } from "../mvcc/index.ts";
 export { StorageError } from "../mvcc/index.ts";
 export type { BootstrapRequest } from "./data-dir/bootstrap.ts";
 export { type BootstrapAddresses, DataDir, openDataDir } from "./data-dir/data-dir.ts";

@@ -10,6 +10,7 @@
 import {
   type Engine,
   IdempotencyFilter,
+  type Load,
   type SnapshotExport,
   STATE_MACHINE_DEFAULTS,
   StateMachine,
@@ -83,6 +84,7 @@ export class LogAndState {
   #installation: Installation | null = null;
   #countedPrefixes: readonly Uint8Array[] = [];
   #keepHistoryFrom = Number.POSITIVE_INFINITY;
+  #load: Load = "heavy";
   #compactedIndex: number;
 
   private constructor(setup: LogAndStateOptions, engine: Engine, current: CurrentState) {
@@ -268,6 +270,7 @@ export class LogAndState {
     this.#state = this.#openState(installation.engine);
     this.#state.countUsage(this.#countedPrefixes);
     this.#state.retainHistory(this.#keepHistoryFrom);
+    if (this.#load === "light") this.#state.sizeFor(this.#load);
     this.#installation = null;
     this.#compactedIndex = Math.max(this.#compactedIndex, index);
     return this.#state.summary;
@@ -290,6 +293,12 @@ export class LogAndState {
   retainHistory(revision: number): void {
     this.#keepHistoryFrom = revision;
     this.#state.retainHistory(revision);
+  }
+
+  /** Sizes the caches, even across snapshot installs. */
+  sizeFor(load: Load): void {
+    this.#load = load;
+    this.#state.sizeFor(load);
   }
 
   /** Whether any background work is pending. */

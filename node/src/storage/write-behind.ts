@@ -13,6 +13,7 @@ import { hasPrefix, valueBytes } from "../kv/index.ts";
 import {
   corrupt,
   type IdempotencyFilter,
+  type Load,
   Overlay,
   type OverlayChange,
   OverlayReader,
@@ -54,7 +55,7 @@ const APPLY_SHARE = 1 / 64;
 /** The overlay is flushed early when this part of its memory has been added since the last flush. */
 const FLUSH_SHARE = 1 / 8;
 /** The part of the overlay's memory that may be used to cache changes that the engine has. */
-const CACHE_SHARE = 1 / 2;
+const CACHE_SHARE: Readonly<Record<Load, number>> = { light: 1 / 8, heavy: 1 / 2 };
 /** The most unapplied entries that are kept for the overlay. Older ones go to the writer thread. */
 const KEPT_ENTRIES_MAX = 256;
 
@@ -90,7 +91,7 @@ export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
       filter,
       origin,
       keysMax: limits.keysMax,
-      cacheBytes: limits.bytesMax * CACHE_SHARE,
+      cacheBytes: limits.bytesMax * CACHE_SHARE.heavy,
     });
     this.reader = new OverlayReader(this.#overlay, client.reader, () => this.#whenWritten());
   }
@@ -278,6 +279,11 @@ export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
 
   saveLineage(...request: Parameters<Storage["saveLineage"]>): void {
     this.#client.saveLineage(...request);
+  }
+
+  sizeFor(load: Load): void {
+    this.#overlay.resizeCache(this.#options.limits.bytesMax * CACHE_SHARE[load]);
+    this.#client.sizeFor(load);
   }
 
   retainHistory(revision: number): void {

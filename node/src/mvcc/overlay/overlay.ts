@@ -145,6 +145,7 @@ export class Overlay implements StateView, EffectSink {
   /** The changes that the engine has and that are kept as a cache, oldest first. */
   #cached: OverlayChange[] = [];
   #changeBytes = 0;
+  #cacheBytes: number;
   /** The stored records that the current `apply` has read, of keys without a change. */
   #loaded: Map<string, StoredRecord | undefined> | null = null;
   /** The leases that unwritten entries have read or changed. */
@@ -165,6 +166,7 @@ export class Overlay implements StateView, EffectSink {
 
   constructor(summary: StateSummary, options: OverlayOptions) {
     this.#options = options;
+    this.#cacheBytes = options.cacheBytes;
     this.summary = summary;
     this.written = summary;
   }
@@ -197,6 +199,12 @@ export class Overlay implements StateView, EffectSink {
     this.#changeBytes = 0;
   }
 
+  /** Changes `cacheBytes`, and evicts what no longer fits. */
+  resizeCache(bytes: number): void {
+    this.#cacheBytes = bytes;
+    this.markWritten(this.written);
+  }
+
   /** Records that the engine has reached a state that was applied here. */
   markWritten(summary: StateSummary): void {
     this.written = summary;
@@ -208,7 +216,7 @@ export class Overlay implements StateView, EffectSink {
     }
     let evicted = 0;
     for (const change of this.#cached) {
-      if (this.#changeBytes <= this.#options.cacheBytes) break;
+      if (this.#changeBytes <= this.#cacheBytes) break;
       if (this.#latest.get(change.order) === change) this.#latest.delete(change.order);
       this.#changeBytes -= change.bytes;
       evicted += 1;

@@ -585,6 +585,10 @@ export class PendingEffects implements StateView, EffectSink {
     this.#hasPendingTombstone = false;
   }
 
+  resizeCache(bytes: number): void {
+    this.#overlay.resize(bytes);
+  }
+
   /** Frees the records that were cached for reads. Call it only when no writes are pending. */
   forget(): void {
     this.#overlay.settle();

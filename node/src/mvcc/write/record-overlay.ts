@@ -163,7 +163,7 @@ export interface KnownRecord extends HashedKey {
 }
 
 export class RecordOverlay {
-  readonly #cache: RecordCache;
+  #cache: RecordCache;
   readonly #secret: HashSecret;
   #known = new Map<number, KnownRecord>();
   readonly #changed: KnownRecord[] = [];
@@ -177,6 +177,11 @@ export class RecordOverlay {
   constructor(cacheBytes: number, secret: HashSecret) {
     this.#cache = new RecordCache(cacheBytes);
     this.#secret = secret;
+  }
+
+  /** Replaces the cache with an empty one. Call it only between batches. */
+  resize(cacheBytes: number): void {
+    this.#cache = new RecordCache(cacheBytes);
   }
 
   /**

@@ -54,7 +54,8 @@ export class UserSync {
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
   #hasBeenValid = false;
   #isUnreadable = false;
-  #isStopped = false;
+  /** The time until the next poll. It's infinite during one. */
+  #pollInMs = 0;
   #stopTimer: (() => void) | undefined;
 
   /** Create it before the watches, so that a revocation takes effect before later events. */
@@ -109,10 +110,13 @@ export class UserSync {
 
   start(): void {
     void this.#poll();
+    this.#stopTimer = this.#options.runtime.every(POLL_MS.unloaded, () => {
+      this.#pollInMs -= POLL_MS.unloaded;
+      if (this.#pollInMs <= 0) void this.#poll();
+    });
   }
 
   stop(): void {
-    this.#isStopped = true;
     this.#stopTimer?.();
   }
 
@@ -185,12 +189,11 @@ export class UserSync {
 
   async #poll(): Promise<void> {
     const { runtime } = this.#options;
+    this.#pollInMs = Number.POSITIVE_INFINITY;
     if (this.#remote() === null) this.#follow();
     else await this.current(new Deadline(runtime, TIMEOUT_MS)).catch(tolerate);
     this.#hasBeenValid ||= this.isValid;
-    if (this.#isStopped) return;
-    const waitMs = this.#copy === null ? POLL_MS.unloaded : POLL_MS.loaded;
-    this.#stopTimer = runtime.after(waitMs, () => void this.#poll(), "background");
+    this.#pollInMs = this.#copy === null ? POLL_MS.unloaded : POLL_MS.loaded;
   }
 
   /** Returns the store's topology if this node belongs to a shard other than shard 0. */

@@ -21,6 +21,7 @@ import type {
   EngineLoader,
   EngineRange,
   EngineRow,
+  Load,
   WriteOptions,
 } from "../../mvcc/index.ts";
 import { corrupt, createBatchLoader, StorageError } from "../../mvcc/index.ts";
@@ -59,6 +60,16 @@ export const ROCKS_DEFAULTS: RocksOptions = {
   backgroundThreads: 2,
   compaction: "level",
 };
+
+/** The sizes under a light load. The kernel's page cache then has what these caches lack. */
+const LIGHT = {
+  /** The block cache also gets a share of the files' size, for their indexes and filters. */
+  cacheBytes: 2 * 1024 * 1024,
+  cacheShare: 1 / 64,
+  memtableBytes: 3 * 1024 * 1024,
+  /** A burst of writes must not make so many small files that RocksDB slows it down. */
+  flushEveryMs: 5000,
+} as const;
 
 const EMPTY = new Uint8Array(0);
 /** The key of the filler row for `flush`. It sorts before the state's rows, and is never read. */
@@ -144,6 +155,10 @@ export class RocksEngine implements Engine {
   /** The bulk loader. Set only in the writing thread, and only with the native add-on. */
   readonly #loader: RocksLoader | null;
   readonly #iterators = new Set<RocksIterator>();
+  readonly #cacheBytes: number;
+  #load: Load = "heavy";
+  /** The bytes that were written since the last requested flush, and when that was. */
+  #unflushed = { bytes: 0, sinceMs: 0 };
   #isClosed = false;
 
   private constructor(
@@ -153,6 +168,7 @@ export class RocksEngine implements Engine {
       readonly log: RocksWal;
       readonly flushBytes: number;
       readonly tableBytes: number;
+      readonly cacheBytes: number;
     } | null,
   ) {
     this.path = path;
@@ -160,6 +176,7 @@ export class RocksEngine implements Engine {
     this.#reads = createReads(context, addon.storage);
     this.#log = writer?.log ?? null;
     this.#flushBytes = writer?.flushBytes ?? 0;
+    this.#cacheBytes = writer?.cacheBytes ?? 0;
     const target = writer && { path, handle: () => this.handle, tableBytes: writer.tableBytes };
     this.#loader = target && addon.storage && new RocksLoader(addon.storage, target);
   }
@@ -191,7 +208,8 @@ export class RocksEngine implements Engine {
       const flushBytes = tune(context, options);
       // Bulk loads write table files of the same size as RocksDB's compactions do.
       const tableBytes = options.memtableBytes / 8;
-      return new RocksEngine(path, context, { log: new RocksWal(path), flushBytes, tableBytes });
+      const sizes = { flushBytes, tableBytes, cacheBytes: options.cacheBytes };
+      return new RocksEngine(path, context, { log: new RocksWal(path), ...sizes });
     } catch (cause) {
       throw toStorageError(path, "open the state", cause);
     }
@@ -273,7 +291,20 @@ export class RocksEngine implements Engine {
       throw toStorageError(this.path, `write ${batch.operations} rows`, cause);
     }
     if (options.sync) log.recordSynced();
+    this.#unflushed.bytes += batch.bytes;
     batch.clear();
+    const { bytes, sinceMs } = this.#unflushed;
+    const isFull = this.#load === "light" && bytes >= LIGHT.memtableBytes;
+    if (isFull && performance.now() - sinceMs >= LIGHT.flushEveryMs) this.sizeFor("light");
+  }
+
+  /** Needs the add-on. Without it, the sizes are always those for a heavy load. */
+  sizeFor(load: Load): void {
+    this.#load = load;
+    const lightBytes = LIGHT.cacheBytes + LIGHT.cacheShare * this.approximateBytes();
+    const bytesMax = load === "light" ? lightBytes : Number.POSITIVE_INFINITY;
+    addon.storage?.resizeCache(this.handle, Math.min(this.#cacheBytes, bytesMax));
+    if (load === "light" && this.#unflushed.bytes >= LIGHT.memtableBytes) this.suggestFlush();
   }
 
   deleteRange(start: Uint8Array, end: Uint8Array): void {
@@ -304,6 +335,7 @@ export class RocksEngine implements Engine {
 
   suggestFlush(waits = false): void {
     this.#writableLog();
+    this.#unflushed = { bytes: 0, sinceMs: performance.now() };
     try {
       addon.storage?.startFlush(this.handle, waits ? 1 : 0);
     } catch (cause) {

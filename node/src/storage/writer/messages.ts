@@ -5,7 +5,7 @@
  */
 
 import { fromNumbers, toNumbers } from "../../kv/index.ts";
-import type { ErrorMessage } from "../../mvcc/index.ts";
+import type { ErrorMessage, Load } from "../../mvcc/index.ts";
 import type { LogIndex, SnapshotMetadata, Term } from "../../raft/index.ts";
 import type {
   Applied,
@@ -60,6 +60,7 @@ export type WriterRequest =
   | { readonly type: "hashAt"; readonly index: LogIndex }
   | { readonly type: "countUsage"; readonly prefixes: readonly Uint8Array[] }
   | { readonly type: "retainHistory"; readonly revision: number }
+  | { readonly type: "sizeFor"; readonly load: Load }
   | { readonly type: "saveLineage"; readonly record: LineageRecord }
   | { readonly type: "compactLog"; readonly index: LogIndex }
   | { readonly type: "openSnapshot"; readonly id: number; readonly purpose: SnapshotPurpose }

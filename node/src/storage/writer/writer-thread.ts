@@ -12,6 +12,7 @@ import {
 } from "node:worker_threads";
 import type { Engine } from "../../mvcc/index.ts";
 import { toErrorMessage } from "../../mvcc/index.ts";
+import { addon } from "../../native/index.ts";
 import { MEMBER_DIRECTORY } from "../data-dir/member-files.ts";
 import { RocksEngine, type RocksOptions } from "../engine/rocksdb.ts";
 import { RocksDirectories } from "../engine/rocksdb-directories.ts";
@@ -81,6 +82,7 @@ function serve(data: LogAndState): void {
     access,
     monotonicMs: () => performance.now(),
     defer: (task) => setImmediate(task),
+    shrinkHeap: () => addon.memory?.shrinkHeap(),
     onError: () => undefined,
   });
   writer = started;

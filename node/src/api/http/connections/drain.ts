@@ -7,6 +7,7 @@
 import type { Server, Socket } from "node:net";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { NodePhase } from "@kvcluster/protocol";
+import type { Service } from "../../../service/index.ts";
 
 /** Node's default length of the accept queue. */
 const QUEUE_MAX = 511;
@@ -59,6 +60,7 @@ const leavingPhases: ReadonlySet<NodePhase> = new Set<NodePhase>([
 ]);
 
 export interface ConnectionDrainOptions {
+  readonly every: Service["every"];
   readonly phase: () => NodePhase;
   /** Connections without a request in flight. */
   readonly unused: () => readonly Socket[];
@@ -70,7 +72,7 @@ export class ConnectionDrain {
   #received: ReadonlyMap<Socket, number> = new Map();
   #isActive = false;
   #isEnding = false;
-  #timer: NodeJS.Timeout | null = null;
+  #stopChecks: (() => void) | undefined;
 
   constructor(options: ConnectionDrainOptions) {
     this.#options = options;
@@ -82,7 +84,7 @@ export class ConnectionDrain {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
+    this.#stopChecks = this.#options.every(CHECK_INTERVAL_MS, () => this.#check());
   }
 
   /** Starts asking all clients to close their connections, because the process is exiting. */
@@ -90,11 +92,13 @@ export class ConnectionDrain {
     this.stop();
     this.#isEnding = true;
     this.#check();
-    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS);
+    // The node's shared timer could make the next check early, and close connections in use.
+    const timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS);
+    this.#stopChecks = () => clearInterval(timer);
   }
 
   stop(): void {
-    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#stopChecks?.();
   }
 
   #check(): void {

@@ -1,0 +1,49 @@
+/** Decides whether a node's load is light or heavy. Pure. */
+import type { Load } from "../storage/index.ts";
+
+/** How often `LoadMeter.sample` must be called. */
+export const LOAD_SAMPLE_MS = 1000;
+
+/** What a process has used since it started. */
+export interface Usage {
+  /** The time on the monotonic clock. */
+  readonly atMs: number;
+  /** The CPU time of all threads. */
+  readonly cpuMs: number;
+  /** The bytes that were allocated on the main thread's heap, also those that are freed. */
+  readonly allocatedBytes: number;
+}
+
+/**
+ * A load is heavy from either of these rates, per millisecond. Allocation measures requests on any
+ * machine, however little CPU the pod gets. CPU time also shows the work of other threads.
+ */
+const HEAVY = { allocatedBytes: 12_000, cpuMs: 0.5 } as const;
+/** The share of those rates that counts as heavy. It's lower once more memory makes work cheaper. */
+const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.6 };
+/** The consecutive samples that end a load. One list doesn't grow a node, nor a pause shrink it. */
+const SAMPLES_TO_END: Readonly<Record<Load, number>> = { light: 2, heavy: 20 };
+
+export class LoadMeter {
+  load: Load = "light";
+  #last: Usage;
+  #contrarySamples = 0;
+
+  constructor(usage: Usage) {
+    this.#last = usage;
+  }
+
+  /** Takes the current usage, and reports whether the load has changed. */
+  sample(usage: Usage): boolean {
+    const last = this.#last;
+    this.#last = usage;
+    const share = SHARE_MIN[this.load] * (usage.atMs - last.atMs);
+    const exceeds = (rate: keyof typeof HEAVY) => usage[rate] - last[rate] > share * HEAVY[rate];
+    const sampled = exceeds("allocatedBytes") || exceeds("cpuMs") ? "heavy" : "light";
+    this.#contrarySamples = sampled === this.load ? 0 : this.#contrarySamples + 1;
+    if (this.#contrarySamples < SAMPLES_TO_END[this.load]) return false;
+    this.load = sampled;
+    this.#contrarySamples = 0;
+    return true;
+  }
+}
