@@ -161,7 +161,7 @@ export async function startMetricsServer(options: MetricsServerOptions): Promise
   );
   server.setTimeout(REQUEST_TIMEOUT_MS);
   server.on("connection", (socket) => connections.take(socket));
-  await once(server.listen(options.port, options.host), "listening");
+  await once(server.listen({ port: options.port, host: options.host }), "listening");
   server.on("error", (cause) => {
     options.onError(new Error("the metrics listener failed", { cause }));
   });

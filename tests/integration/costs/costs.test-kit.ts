@@ -8,6 +8,8 @@ export interface Cost {
   readonly counts: Numbers;
   /** The calls of each function, by file and name. */
   readonly functions: Numbers;
+  /** By how much a count may differ between machines. */
+  readonly margin?: number;
 }
 
 /** The cost of each load, by its name. */
@@ -70,7 +72,8 @@ export function compareCosts(stored: Costs, counted: Costs): readonly string[] {
   return Object.entries(counted).flatMap(([load, after]) => {
     const before = stored[load] ?? { counts: {}, functions: {} };
     const changes = changesOf(before.counts, after.counts).filter(
-      ({ from, to }) => to !== from && Math.abs(to - from) >= CHANGE_MAX * from,
+      ({ from, to }) =>
+        Math.abs(to - from) > (after.margin ?? 0) && Math.abs(to - from) >= CHANGE_MAX * from,
     );
     const lines = changes.map(({ text }) => `${load}, ${text}`);
     if (changes.every(({ from, to }) => to < from)) return lines;

@@ -16,6 +16,11 @@ const ROOT = new URL("../../../", import.meta.url).href;
 const UNCOUNTED = "?client";
 /** The time between two rounds of a load, as at 200 requests a second. */
 const ROUND_MS = 5;
+/**
+ * The size of the kernel's socket buffers may split concurrent requests into one more batch. That
+ * takes at most this many messages, syncs or handovers. Loads of single requests have no margin.
+ */
+const BATCH_COUNT_MAX = 6;
 
 const [{ members, token }] = await once(process, "message");
 registerHooks({
@@ -110,6 +115,7 @@ for (const [name, { rounds, inFlight = 1, prepare }] of Object.entries(loads)) {
   }
   // The writer threads get the last changes within this time.
   await advance(100);
-  costs[name] = await takeCost(rounds * inFlight);
+  const margin = inFlight > 1 ? BATCH_COUNT_MAX / (rounds * inFlight) : 0;
+  costs[name] = { ...(await takeCost(rounds * inFlight)), margin };
 }
 process.send?.(costs, () => process.exit(0));

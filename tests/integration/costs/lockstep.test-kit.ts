@@ -6,8 +6,10 @@
 import { EventEmitter } from "node:events";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { Socket } from "node:net";
+import net, { Server, Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import { mock } from "node:test";
+import tls from "node:tls";
 import threads from "node:worker_threads";
 import { Random } from "../../simulation/random.test-kit.ts";
 
@@ -19,16 +21,17 @@ export function tally(name: string, amount = 1): void {
 }
 
 /** Has `listener` called with the arguments of each call of a method. */
-export function onCall<K extends string, A extends unknown[]>(
-  owner: Record<NoInfer<K>, (...args: A) => unknown>,
+export function onCall<K extends string, T extends Record<K, (...args: never) => unknown>>(
+  owner: T,
   name: K,
-  listener: (...args: A) => void,
+  listener: (...args: Parameters<T[K]>) => void,
 ): void {
   const method = owner[name];
-  owner[name] = function (this: unknown, ...args: A): unknown {
+  function observed(this: unknown, ...args: Parameters<T[K]>): unknown {
     listener(...args);
-    return method.apply(this, args);
-  };
+    return Reflect.apply(method, this, args);
+  }
+  Object.assign(owner, { [name]: observed });
 }
 
 /** Turns of the event loop without any work, after which the nodes count as waiting for time. */
@@ -106,9 +109,31 @@ function deliver(port: EventEmitter, message: unknown): void {
   setImmediate(() => port.emit("message", copy));
 }
 
+/** Replaces TCP, whose windows and acknowledgments depend on real time, with Unix sockets. */
+function useUnixSockets(): void {
+  type Endpoint = { readonly port: number | string };
+  const toPath = ({ port }: Endpoint) => ({ port: undefined, path: `\0${process.pid}:${port}` });
+  const toAddress = (port: number) => ({ address: "127.0.0.1", family: "IPv4", port });
+  const { listen } = Server.prototype;
+  Object.assign(Server.prototype, {
+    listen(this: Server, at: Endpoint, ...rest: unknown[]) {
+      this.address = () => toAddress(Number(at.port));
+      return Reflect.apply(listen, this, [{ path: toPath(at).path }, ...rest]);
+    },
+  });
+  for (const module of [net, tls]) {
+    const original = module.connect;
+    const connect = (to: Endpoint, ...rest: unknown[]) =>
+      Reflect.apply(original, module, [{ ...to, ...toPath(to) }, ...rest]);
+    Object.assign(module, { connect, createConnection: connect });
+  }
+  Object.assign(Socket.prototype, { _getpeername: () => toAddress(1) });
+}
+
 type Done = (error: null, result: number) => void;
 
 stopClocks();
+useUnixSockets();
 Object.assign(threads, { Worker: InlineWorker, receiveMessageOnPort: () => undefined });
 Object.assign(fs, {
   open: (path: string, flags: number, done: Done) =>
