@@ -14,6 +14,7 @@ import { etcdVersion, findEtcd } from "./compare/etcd-system.ts";
 import { archivePart, restorePart } from "./compare/parts/archive.ts";
 import { contentionPart } from "./compare/parts/contention.ts";
 import { controlPlanesPart } from "./compare/parts/control-planes.ts";
+import { deletePart } from "./compare/parts/delete.ts";
 import { failoverPart } from "./compare/parts/failover.ts";
 import { floodPart } from "./compare/parts/flood.ts";
 import { buildGoClient, goClientPart } from "./compare/parts/go-client.ts";
@@ -41,6 +42,7 @@ function say(text: string): void {
 const parts: readonly Part[] = [
   goClientPart,
   millionPart,
+  deletePart,
   failoverPart,
   contentionPart,
   floodPart,

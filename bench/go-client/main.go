@@ -78,6 +78,8 @@ func overGRPC(load, value string) operation {
 		return fill(func(n int) { must(client.Put(ctx, key(n), value)) })
 	case "fill-batches":
 		return fillBatches(client, value)
+	case "delete":
+		return func(int) { must(client.Delete(ctx, prefix(), etcd.WithPrefix())) }
 	case "put":
 		return func(int) { must(client.Put(ctx, anyKey(), value)) }
 	case "get":

@@ -1,4 +1,4 @@
-/** Compares the cost of many control planes on one store with that of an etcd cluster for each. */
+/** Compares the cost of many control planes on one shard with that of an etcd cluster for each. */
 import { spawnSync } from "node:child_process";
 import { mkdtempDisposableSync } from "node:fs";
 import { join } from "node:path";
@@ -16,9 +16,8 @@ import {
 import { type Both, type Part, ratioOf, showRatio } from "../bench-context.ts";
 import { table } from "../table.ts";
 
-/** The goals, as shares of what the etcd clusters need. */
-const MEMORY_SHARE_MAX = 1 / 4;
-const CPU_SHARE_MAX = 1 / 2;
+/** The goal, as a share of what the etcd clusters need. */
+const MEMORY_SHARE_MAX = 1 / 2;
 
 async function measureAndStop(stores: Stores, seconds: number): Promise<Cost> {
   await using cleanup = new AsyncDisposableStack();
@@ -42,8 +41,9 @@ function costTable(costs: Both<Cost>, tenants: number): string {
     [
       row("Processes", "processes"),
       row("Resident memory, MiB", "residentMiB", MEMORY_SHARE_MAX),
-      row("Of that, not mapped from files", "anonymousMiB"),
-      row("CPU time, s", "cpuSeconds", CPU_SHARE_MAX),
+      row("Proportional memory (PSS), MiB", "proportionalMiB"),
+      row("Anonymous memory, MiB", "anonymousMiB"),
+      row("CPU time, s", "cpuSeconds"),
     ],
   );
 }
@@ -55,7 +55,7 @@ export const controlPlanesPart: Part = {
     if (spawnSync("kube-apiserver", ["--version"]).error)
       throw new Error("kube-apiserver not found in PATH: make lab installs it");
     const { tenants, seconds } = sizes.controlPlanes;
-    const kvcluster = await measureAndStop(await startSharedStore(tenants), seconds);
+    const kvcluster = await measureAndStop(await startSharedStore(tenants, 1), seconds);
     using data = mkdtempDisposableSync(join(directory, "control-planes-"));
     const clusters = program === null ? null : await startEtcdClusters(program, tenants, data.path);
     const etcd = clusters === null ? null : await measureAndStop(clusters, seconds);

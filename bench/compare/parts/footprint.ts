@@ -10,7 +10,6 @@ import {
   residentBytes,
 } from "../running-system.ts";
 import { table } from "../table.ts";
-import type { Load, Result } from "./go-client.ts";
 
 const OBJECTS = { inFlight: 1, valueBytes: 2048, keys: 10_000 };
 const MEMORY = {
@@ -18,6 +17,9 @@ const MEMORY = {
   "Proportional memory (PSS)": proportionalBytes,
   "Anonymous memory": anonymousBytes,
 };
+
+type Load = typeof OBJECTS & { readonly load: string };
+type Result = Readonly<Record<"cpuMicros", number>>;
 
 function meanMiB(on: RunningSystem, read: typeof residentBytes): number {
   const bytes = read(on.pids());
@@ -46,7 +48,13 @@ export async function measureFootprint(
     rows.push([title, `**${showRatio(ratioOf(values, of))}**`, ...cells]);
   };
   const percent = ({ cpuMicros }: Result): number => cpuMicros / 1e4 / both.kvcluster.pids().length;
-  const idle = { ...OBJECTS, load: "idle", warmUpSeconds: 2 * firstSeconds, seconds: firstSeconds };
+  // V8 still compiles and collects garbage for a minute after a start or a load.
+  const idle = {
+    ...OBJECTS,
+    load: "idle",
+    warmUpSeconds: 4 * firstSeconds,
+    seconds: 2 * firstSeconds,
+  };
   addRow("CPU when idle, % of a core", await onBoth({ ...idle, keys: 0 }), percent);
   await onBoth({ ...OBJECTS, load: "grpc fill", inFlight: 64 });
   addRow("CPU with 100 idle watches", await onBoth({ ...idle, keys: 100 }), percent);

@@ -4,6 +4,7 @@ import { setTimeout } from "node:timers/promises";
 import {
   anonymousBytes,
   cpuSeconds,
+  proportionalBytes,
   residentBytes,
 } from "../../../bench/compare/running-system.ts";
 import { table } from "../../../bench/compare/table.ts";
@@ -27,6 +28,8 @@ export interface Cost {
   readonly residentMiB: number;
   /** The part of `residentMiB` that isn't mapped from files, such as the program. */
   readonly anonymousMiB: number;
+  /** Like `residentMiB`, but a page that processes share counts only once (PSS). */
+  readonly proportionalMiB: number;
   readonly cpuSeconds: number;
   readonly requests: readonly Request[];
 }
@@ -89,17 +92,19 @@ export async function measure(
   await setTimeout(seconds * 1000);
   const pids = stores.pids();
   const cpuBefore = cpuSeconds(pids);
-  let [resident, anonymous] = [0, 0];
+  let [resident, anonymous, proportional] = [0, 0, 0];
   const period = await timed(async () => {
     for (let second = 0; second < seconds; second += 1) {
       await setTimeout(1000);
       resident += sum(residentBytes(pids));
+      proportional += sum(proportionalBytes(pids));
       anonymous += sum(anonymousBytes(pids));
     }
   });
   return {
     processes: pids.length,
     residentMiB: resident / seconds / MIB,
+    proportionalMiB: proportional / seconds / MIB,
     anonymousMiB: anonymous / seconds / MIB,
     cpuSeconds: cpuSeconds(pids) - cpuBefore,
     requests: startedIn(planes, period),

@@ -40,8 +40,11 @@ async function makeFiles(): Promise<CertificateDirectory> {
   return files;
 }
 
-/** Starts three shards of three nodes, and spreads the tenants' namespaces over them. */
-export async function startSharedStore(count: number): Promise<Stores & { store: ShardedStore }> {
+/** Starts shards of three nodes, and spreads the tenants' namespaces over them. */
+export async function startSharedStore(
+  count: number,
+  shards: number = SHARDS,
+): Promise<Stores & { store: ShardedStore }> {
   const files = await makeFiles();
   const policies = Array.from({ length: count }, (_, tenant) => ({
     name: `tenant-${tenant}`,
@@ -50,7 +53,7 @@ export async function startSharedStore(count: number): Promise<Stores & { store:
     grants: [{ prefix: "", verbs: ["read", "write"] }],
   }));
   const storeCaFile = files.add("ca.pem", files.ca.cert);
-  const store = new ShardedStore(SHARDS, {
+  const store = new ShardedStore(shards, {
     servesEtcd: true,
     ca: files.ca.cert,
     environment: MEMORY_AS_IN_PODS,
@@ -67,7 +70,7 @@ export async function startSharedStore(count: number): Promise<Stores & { store:
   await store.start();
   const tenants: ApiServerOptions[] = [];
   for (let tenant = 0; tenant < count; tenant += 1) {
-    const shard = tenant % SHARDS;
+    const shard = tenant % shards;
     // Keys that start with a slash begin on shard 0.
     if (shard !== 0) await store.move(namespaceOf(tenant), shard);
     const endpoints = store.shard(shard).nodes.map(({ etcdAddress }) => etcdAddress);
