@@ -32,6 +32,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/codec": ["protocol"],
   "node/tls": [],
   "node/native": [],
+  "node/buffers": [],
   "node/raft": ["node/codec"],
   "node/kv": below.l0,
   "node/replica": below.l1,
@@ -43,7 +44,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/crypto": [...below.l2, "node/native"],
   "node/config": below.l2,
   "node/runtime": ["node/replica"],
-  "node/service": [...below.l2, "node/runtime", "node/config", "node/shards", "node/archive"],
+  "node/service": [
+    ...below.l2,
+    "node/buffers",
+    "node/runtime",
+    "node/config",
+    "node/shards",
+    "node/archive",
+  ],
   "node/auth": ["protocol", "node/runtime", "node/tls", "node/config", "node/service"],
   // APIs can't import the replica or encryption, so they can't bypass the service.
   "node/api/http1": [],
@@ -59,7 +67,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
       "node/api/listener",
     ],
   ],
-  "node/api/rpc": ["protocol", "node/config", "node/service"],
+  "node/api/rpc": ["protocol", "node/buffers", "node/config", "node/service"],
   "node/api/etcd": ["protocol", "node/kv", "node/config", "node/service", "node/api/rpc"],
   "node/api/grpc": [
     ...["protocol", "node/tls", "node/config", "node/service"],

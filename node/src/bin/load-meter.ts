@@ -18,18 +18,23 @@ export interface Usage {
  * A load is heavy from either of these rates, per millisecond. Allocation measures requests on any
  * machine, however little CPU the pod gets. CPU time also shows the work of other threads.
  */
-const HEAVY = { allocatedBytes: 12_000, cpuMs: 0.5 } as const;
+const HEAVY = { allocatedBytes: 16_000, cpuMs: 0.6 } as const;
 /** The share of those rates that counts as heavy. It's lower once more memory makes work cheaper. */
-const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.6 };
+const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.7 };
 /** The consecutive samples that end a load. One list doesn't grow a node, nor a pause shrink it. */
-const SAMPLES_TO_END: Readonly<Record<Load, number>> = { light: 2, heavy: 20 };
+const SAMPLES_TO_END: Readonly<Record<Load, number>> = { light: 3, heavy: 20 };
+
+/** Starting takes much CPU time, which says nothing about the load. */
+const START_MS = 3000;
 
 export class LoadMeter {
   load: Load = "light";
+  readonly #startedAtMs: number;
   #last: Usage;
   #contrarySamples = 0;
 
   constructor(usage: Usage) {
+    this.#startedAtMs = usage.atMs;
     this.#last = usage;
   }
 
@@ -37,6 +42,7 @@ export class LoadMeter {
   sample(usage: Usage): boolean {
     const last = this.#last;
     this.#last = usage;
+    if (usage.atMs - this.#startedAtMs <= START_MS) return false;
     const share = SHARE_MIN[this.load] * (usage.atMs - last.atMs);
     const exceeds = (rate: keyof typeof HEAVY) => usage[rate] - last[rate] > share * HEAVY[rate];
     const sampled = exceeds("allocatedBytes") || exceeds("cpuMs") ? "heavy" : "light";

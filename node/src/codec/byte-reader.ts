@@ -74,16 +74,19 @@ export class ByteReader {
 
   /** Reads a big-endian integer. Creating a DataView would cost more than most messages do. */
   #integer(count: number): number {
-    const start = this.#take(count);
+    const end = this.#at + count;
     let value = 0;
-    for (let at = start; at < start + count; at += 1)
-      value = 256 * value + (this.#bytes[at] as number);
+    for (let at = this.#at; at < end; at += 1)
+      value = 256 * value + (this.#bytes[at] ?? this.#fail(count));
+    this.#at = end;
     return value;
   }
 
   /** Reads `count` bytes, and returns a view of the input. */
   raw(count: number): Uint8Array {
-    const at = this.#take(count);
+    const at = this.#at;
+    if (count > this.#bytes.length - at) this.#fail(count);
+    this.#at = at + count;
     return this.#bytes.subarray(at, at + count);
   }
 
@@ -115,12 +118,7 @@ export class ByteReader {
     }
   }
 
-  #take(count: number): number {
-    const at = this.#at;
-    if (count > this.#bytes.length - at) {
-      throw new DecodeError(`need ${count} bytes at byte ${at}, have ${this.remaining}`);
-    }
-    this.#at = at + count;
-    return at;
+  #fail(count: number): never {
+    throw new DecodeError(`need ${count} bytes at byte ${this.#at}, have ${this.remaining}`);
   }
 }

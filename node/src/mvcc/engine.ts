@@ -99,8 +99,13 @@ export interface Engine {
    * values may share a buffer.
    * @param msMax time limit in ms. When it is reached, the result covers only the first keys, but
    *   at least one.
+   * @param target memory that may be used for the values, if it also fits 4 more bytes for each
    */
-  getMany(keys: readonly Uint8Array[], msMax?: number): readonly (Uint8Array | undefined)[];
+  getMany(
+    keys: readonly Uint8Array[],
+    msMax?: number,
+    target?: Uint8Array,
+  ): readonly (Uint8Array | undefined)[];
   /** Reads keys without waiting for the disk. Returns null if one of them isn't in memory. */
   getCached(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | null;
   iterate(range: EngineRange): EngineIterator;

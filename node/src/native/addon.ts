@@ -28,8 +28,13 @@ export interface CipherAddon {
  * open. In a packed list, each item has a length prefix (int32, little-endian; -1: missing).
  */
 export interface StorageAddon {
-  /** Reads many keys, packed in one buffer like the result. Stops after `msMax`, unless 0. */
-  getMany(database: bigint, keys: Uint8Array, msMax: number): Buffer;
+  /**
+   * Reads many keys, packed in one buffer like the result. Stops after `msMax`, unless 0.
+   * @returns the result's length if it fits in `target`, or else a new buffer
+   */
+  getMany(
+    ...call: [database: bigint, keys: Uint8Array, msMax: number, target: Uint8Array]
+  ): number | Buffer;
   /** Reads packed keys from the memtables and the block cache, up to the first that isn't there. */
   getCached(database: bigint, keys: Uint8Array): Buffer;
   /** Creates an iterator that stops before `end`. */

@@ -274,6 +274,8 @@ export interface Storage {
   stats(): StorageStats;
   /** Returns how far the log and the history exceed their size limits, about a second ago. */
   excess(): StorageExcess;
+  /** The monotonic time at which a long apply, such as a large delete, last made progress. */
+  readonly progressAtMs?: number;
 }
 
 /** How far the log and the history exceed their size limits. */

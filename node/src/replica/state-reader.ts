@@ -52,6 +52,8 @@ export interface ScanRequest {
   readonly grouping?: KeyGrouping;
   /** Whether the scan may read compacted, not yet deleted history. By default, it may not. */
   readonly window?: HistoryWindow;
+  /** Returns memory for the rows' large values. The scan may ignore it. */
+  readonly allocate?: ((bytes: number) => Uint8Array) | undefined;
   /** How a long scan yields to other work. By default, it waits one turn of the event loop. */
   readonly defer?: () => Promise<void>;
 }

@@ -5,7 +5,7 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { performance } from "node:perf_hooks";
-import type { Runtime, ServiceRuntime } from "../replica/index.ts";
+import type { ServiceRuntime } from "../replica/index.ts";
 import { Deadline, soon } from "../replica/index.ts";
 import { Ticker } from "./ticker.ts";
 

@@ -104,14 +104,9 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   const listen = await usableListeners(wanted.config.listen);
   const setup = { ...wanted, config: { ...wanted.config, listen } };
   const { config, log } = setup;
-  const auth = await openAuth({
-    config: config.auth,
-    peers: { ...config.peers, ownName: config.name },
-    tls: config.tls,
-    log,
-    nowMs: Date.now,
-    every: setup.runtime.every,
-  });
+  const peers = { ...config.peers, ownName: config.name };
+  const clock = { nowMs: Date.now, every: setup.runtime.every };
+  const auth = await openAuth({ config: config.auth, peers, tls: config.tls, log, ...clock });
   const peerCertificate = requirePeerCertificate(auth, config);
   const directory = openDirectory(setup);
   // Open the audit log only now: the data directory's lock keeps other processes from writing it.

@@ -67,6 +67,8 @@ export interface LogAndStateOptions {
   readonly random: () => number;
   /** Called with a message for each repair that crash recovery makes. */
   readonly onNotice: (text: string) => void;
+  /** Called repeatedly while an entry works through a large range. */
+  readonly onProgress?: () => void;
 }
 
 export class LogAndState {
@@ -335,7 +337,8 @@ export class LogAndState {
   #openState(engine: Engine): StateMachine {
     const { filter } = this;
     filter.clear();
-    return StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, ...this.#setup.options, filter });
+    const { options, onProgress } = this.#setup;
+    return StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, ...options, filter, onProgress });
   }
 
   #found(): Parameters<typeof toRestore>[0] {

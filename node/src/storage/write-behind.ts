@@ -290,6 +290,10 @@ export class WriteBehind implements Storage, UsageMeter, PrefixObserver {
     this.#client.retainHistory(revision);
   }
 
+  get progressAtMs(): number {
+    return this.#client.progressAtMs;
+  }
+
   stats(): StorageStats {
     return this.#client.stats();
   }

@@ -3,7 +3,14 @@
  * length in front.
  */
 import { gunzipSync } from "node:zlib";
-import { allocateMessage, etcdError, etcdErrors, GrpcError, statusCodes } from "../rpc/index.ts";
+import {
+  allocateMessage,
+  borrowBuffer,
+  etcdError,
+  etcdErrors,
+  GrpcError,
+  statusCodes,
+} from "../rpc/index.ts";
 
 const PREFIX_BYTES = 5;
 const noBytes = Buffer.alloc(0);
@@ -12,6 +19,23 @@ export function prefixOf(length: number): Uint8Array {
   const prefix = new Uint8Array(PREFIX_BYTES);
   for (let at = 1; at < PREFIX_BYTES; at += 1) prefix[at] = length >>> (32 - 8 * at);
   return prefix;
+}
+
+/** Frames a copy of a message for each suffix, with that suffix appended. */
+export function frameEach(message: Uint8Array, suffixes: readonly ArrayLike<number>[]): Uint8Array {
+  let bytes = 0;
+  for (const { length } of suffixes) bytes += PREFIX_BYTES + message.length + length;
+  const body = borrowBuffer(bytes);
+  const view = new DataView(body.buffer);
+  let at = 0;
+  for (const suffix of suffixes) {
+    body[at] = 0;
+    view.setUint32(at + 1, message.length + suffix.length);
+    body.set(message, at + PREFIX_BYTES);
+    at += PREFIX_BYTES + message.length;
+    for (let n = 0; n < suffix.length; n += 1) body[at++] = suffix[n] ?? 0;
+  }
+  return body;
 }
 
 /** Returns the message in a body, or null unless it has exactly one, which isn't compressed. */

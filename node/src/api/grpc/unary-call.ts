@@ -114,6 +114,10 @@ export class UnaryCall implements ServedCall, UnaryListener {
     return this.#toGeneral().createMeter();
   }
 
+  sendEach(message: Uint8Array, suffixes: readonly ArrayLike<number>[]): Promise<void> | undefined {
+    return this.#toGeneral().sendEach(message, suffixes);
+  }
+
   beginMessage(bytes: number): void {
     this.#toGeneral().beginMessage(bytes);
   }

@@ -224,8 +224,7 @@ export class Exchange implements CallSource {
     // The client has disconnected.
     if (response.destroyed) return;
     const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
-    const lengthHeader = status === 304 ? [] : this.#hold(length, status);
-    response.writeHead(status, [...list, ...this.#commonHeaders(), ...lengthHeader]);
+    this.#writeHead(status, list, status === 304 ? null : length);
     response.end(body);
   }
 
@@ -233,38 +232,36 @@ export class Exchange implements CallSource {
     const response = this.#response;
     if (response.destroyed) return;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
-    response.writeHead(200, [...list, ...this.#commonHeaders(), ...this.#hold(length, 200)]);
+    this.#writeHead(200, list, length);
     for (const piece of pieces.slice(0, -1)) response.write(piece);
     response.end(pieces.at(-1) ?? "");
   }
 
   /**
-   * Reserves memory for a body.
-   * @returns its Content-Length header
+   * Sets the status and all headers, and reserves memory for a body of a known length.
    * @throws ApiError OVERLOADED
    */
-  #hold(length: number, status: number): readonly string[] {
+  #writeHead(status: number, list: readonly string[], length: number | null): void {
+    const { facts, closing, responses } = this.#options;
     // Reserve memory only for successful responses. Errors are short, and must always be sendable.
-    if (status < 400) this.#options.responses.hold(this, this.#response, length);
-    this.admitted.count(length);
-    return ["content-length", String(length)];
-  }
-
-  #commonHeaders(): string[] {
-    const { facts, closing } = this.#options;
-    const common = [headers.node, facts.nodeName, headers.requestId, this.requestId];
+    if (length !== null && status < 400) responses.hold(this, this.#response, length);
+    const all = [...list, headers.node, facts.nodeName, headers.requestId, this.requestId];
     if (this.#isLast || closing() || leavesLongBody(this.#request)) {
       if (!this.#request.complete) closeAfterUpload(this.#request);
-      common.push("connection", "close");
+      all.push("connection", "close");
     }
-    return common;
+    if (length !== null) {
+      this.admitted.count(length);
+      all.push("content-length", String(length));
+    }
+    this.#response.writeHead(status, all);
   }
 
   #stream(reply: StreamResponse): void {
     const response = this.#response;
     if (response instanceof PlainResponse) throw new Error("a stream needs node:http");
     if (this.route?.streams !== "responses") throw new Error("the route declares no stream");
-    response.writeHead(200, [...reply.headers, ...this.#commonHeaders()]);
+    this.#writeHead(200, reply.headers, null);
     response.once("close", () => this.admitted.close());
     reply.write(response, this.admitted).then(
       () => this.#end(200, "OK", null),

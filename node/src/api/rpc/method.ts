@@ -37,7 +37,12 @@ export interface Client extends Pick<Messages, "send"> {
    * @param wireBytes its size in the client's format, which is needed to send it as one HTTP chunk
    */
   beginMessage(bytes: number, wireBytes?: number): void;
-  /** Writes a part of a response. Returns a promise to await if the client doesn't keep up. */
+  /** Sends a response for each of the suffixes, which are encoded fields that follow `message`. */
+  sendEach(message: Uint8Array, suffixes: readonly ArrayLike<number>[]): Promise<void> | undefined;
+  /**
+   * Writes a part of a response. If that is from `borrowBuffer`, the caller must not use it again.
+   * @returns a promise to await if the client doesn't keep up
+   */
   write(part: Uint8Array): Promise<void> | undefined;
 }
 

@@ -4,6 +4,7 @@
  * because a key with a change is taken from the overlay, and all other keys stay as they are.
  */
 import {
+  covers,
   EVENT_KEY_BYTES,
   type EventPosition,
   eventBytes,
@@ -98,6 +99,28 @@ export class OverlayReader implements StateReader {
   }
 
   async scan(request: ScanRequest): Promise<ScanResult> {
+    // While the overlay is ahead, it sees all changes until its next reset.
+    const { isAhead, summary, shortRanges } = this.#overlay;
+    const revision = request.revision ?? summary.revision;
+    if (request.grouping || revision > summary.revision) return await this.#scanStored(request);
+    const interval = toInterval(request);
+    const kept = shortRanges.read(interval, request, revision);
+    if (kept !== null) return kept;
+    const page = await this.#scanStored(request);
+    if (!isAhead || page.type !== "page" || page.more || request.keysOnly) return page;
+    const { sharding } = summary.settings;
+    const isOwned =
+      !sharding ||
+      covers(
+        sharding.owned.filter(({ since }) => since <= revision),
+        interval,
+      );
+    const isLatest = page.revision === this.#overlay.summary.revision;
+    if (isOwned && isLatest) shortRanges.offer(interval, page);
+    return page;
+  }
+
+  async #scanStored(request: ScanRequest): Promise<ScanResult> {
     const { isAhead, summary, written, unwritten } = this.#overlay;
     const asked = request.revision;
     if (!isAhead) return await this.#stored.scan(request);

@@ -63,6 +63,7 @@ import { decodeIdempotencyStats, HASH_CHECKPOINT_ENTRIES, IDEMPOTENCY_KEY } from
 import { ScratchBuffer } from "../write/buffers.ts";
 import type { IdempotencyFilter } from "../write/idempotency-filter.ts";
 import { hashBytes, hashLease, hashNumber } from "../write/state-hash.ts";
+import { ShortRanges } from "./short-ranges.ts";
 
 /** A put or delete of one key. */
 export interface OverlayChange extends AppliedChange {
@@ -126,6 +127,8 @@ export class Overlay implements StateView, EffectSink {
   unwritten: OverlayChange[] = [];
   /** The total memory of all entries that were ever applied here. It only grows. */
   appliedBytes = 0;
+  /** Replaced at each reset, because the writer thread's changes don't pass through here. */
+  shortRanges: ShortRanges = new ShortRanges();
 
   // The state as the command that is being applied sees it.
   revision: Revision = NO_REVISION;
@@ -192,6 +195,7 @@ export class Overlay implements StateView, EffectSink {
     this.summary = summary;
     this.written = summary;
     this.#idempotencyClockMs = null;
+    this.shortRanges = new ShortRanges();
     if (this.#leases.size > 0) this.#leases = new Map();
     if (this.#cached.length === 0) return;
     this.#latest = new Map();
@@ -454,6 +458,7 @@ export class Overlay implements StateView, EffectSink {
     this.#unchargedBytes = 0;
     this.#latest.set(order, change);
     this.unwritten.push(change);
+    this.shortRanges.apply(change);
     this.#changeBytes += change.bytes;
     this.appliedBytes += order.length + (this.#sub === 0 ? 0 : CHANGE_BYTES);
     this.#keys += Number(record !== undefined) - Number(previous !== undefined);

@@ -127,7 +127,7 @@ export class RangeScanner {
     for (;;) {
       const page = await this.#scanRows(request);
       if (page.type === "failed") return page;
-      const rows = await this.#complete(page.rows);
+      const rows = await this.#complete(page.rows, request);
       if (rows !== null) return { ...page, rows };
       const { revision, compactRevision } = this.#views.readStats();
       if (compactRevision <= page.revision) throw this.#views.lostValue(page.revision);
@@ -272,7 +272,10 @@ export class RangeScanner {
   }
 
   /** Reads the detached values of the rows, in time slices. Returns null if one is missing. */
-  async #complete(rows: readonly StoredRow[]): Promise<readonly KeyValue[] | null> {
+  async #complete(
+    rows: readonly StoredRow[],
+    { allocate }: ScanRequest,
+  ): Promise<readonly KeyValue[] | null> {
     const complete: KeyValue[] = [];
     while (complete.length < rows.length) {
       if (complete.length > 0) await this.#options.defer();
@@ -285,7 +288,7 @@ export class RangeScanner {
         if (part.length > 0 && bytes > this.#options.bytesPerSlice) break;
         part.push(row);
       }
-      for (const record of attachValues(this.#views.engine, part)) {
+      for (const record of attachValues(this.#views.engine, part, allocate)) {
         const key = rows[complete.length]?.key;
         if (key === undefined || record === undefined) return null;
         complete.push({ key, record });

@@ -54,12 +54,16 @@ export const READ_MS_MAX = 10;
 export function attachValues(
   engine: Engine,
   rows: readonly StoredRow[],
+  allocate?: (bytes: number) => Uint8Array,
 ): readonly (KvRecord | undefined)[] {
   const stored: Uint8Array[] = [];
+  let bytes = 0;
   for (const { key, record } of rows) {
-    if (record.value === null) stored.push(valueKey(key, record.modRevision));
+    if (record.value !== null) continue;
+    stored.push(valueKey(key, record.modRevision));
+    bytes += record.valueBytes + Int32Array.BYTES_PER_ELEMENT;
   }
-  const values = engine.getMany(stored, READ_MS_MAX);
+  const values = engine.getMany(stored, READ_MS_MAX, bytes > 0 ? allocate?.(bytes) : undefined);
   const records: (KvRecord | undefined)[] = [];
   let next = 0;
   for (const { record } of rows) {

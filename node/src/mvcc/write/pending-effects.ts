@@ -80,7 +80,7 @@ import type { HashSecret } from "./keyed-hash.ts";
 import { type IdempotencyLimits, PendingIdempotency } from "./pending-idempotency.ts";
 import { PendingLeases } from "./pending-leases.ts";
 import { PendingLedger } from "./pending-ledger.ts";
-import { RecordOverlay } from "./record-overlay.ts";
+import { type OverlayEntry, RecordOverlay } from "./record-overlay.ts";
 import { type EffectKind, hashBytes, hashLease, hashNumber } from "./state-hash.ts";
 import { SupersededRecords } from "./superseded-records.ts";
 
@@ -103,6 +103,8 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly historyAheadBytes: number;
   /** Called before each revision's first change. If it throws, the state must be reopened. */
   readonly onRevision?: (revision: number, entry: Pick<StateView, "index" | "timestampMs">) => void;
+  /** Called every few thousand keys while a command reads large ranges, which can take seconds. */
+  readonly onProgress?: (() => void) | undefined;
   readonly idempotency: IdempotencyLimits;
   /** An empty filter, which is filled with the stored idempotency IDs and kept up to date. */
   readonly filter?: IdempotencyFilter;
@@ -110,6 +112,8 @@ export interface EffectsOptions extends HistorySegmentLimits {
 
 /** After a range delete, the 8th scan starts a memtable flush, and the 24th waits for it. */
 const SCANS_UNTIL_FLUSH = { started: 8, done: 24 } as const;
+
+const KEYS_PER_PROGRESS = 4096;
 
 const NO_REVISION = toRevision(0);
 const FIRST_REVISION = toRevision(1);
@@ -137,6 +141,9 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #ahead: EngineBatch;
   readonly #aheadBytes: number;
   readonly #onRevision: EffectsOptions["onRevision"];
+  readonly #onProgress: EffectsOptions["onProgress"];
+  /** The keys that were read from ranges and leases since the last write. */
+  #scannedKeys = 0;
   /** The stats as they were last written to the engine. */
   #written: StateStats;
   readonly #scratch = new ScratchBuffer();
@@ -172,6 +179,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.#pointTombstonesMax = batch.canDeleteRange ? options.pointTombstonesMax : Infinity;
     this.#ahead = engine.createBatch();
     this.#onRevision = options.onRevision;
+    this.#onProgress = options.onProgress;
     this.#aheadBytes = options.historyAheadBytes;
     this.#written = { ...stats };
     const to = { batch, scratch: this.#scratch, segment: this.#segment };
@@ -229,27 +237,30 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** Loads uncached records in one engine call, for the `get`s that follow. */
   prefetch(keys: readonly Uint8Array[]): void {
-    const missing = keys.filter((key) => this.#overlay.find(key) === undefined);
-    if (missing.length === 0) return;
-    const stored = missing.map(currentKey);
-    const values = this.#engine.getMany(stored);
-    for (const [at, key] of missing.entries()) {
-      // Skip a key that is cached by now, because the list may contain the same key twice.
-      if (this.#overlay.find(key) === undefined) this.#add(key, stored[at] ?? key, values[at]);
-    }
+    const missing = keys.map((key) => this.#overlay.find(key)).filter(({ isKnown }) => !isKnown);
+    if (missing.length > 0) this.#load([...new Set(missing)]);
   }
 
   get(key: Uint8Array): StoredRecord | undefined {
-    const known = this.#overlay.find(key);
-    if (known !== undefined) return known.record;
-    const stored = currentKey(key);
-    return this.#add(key, stored, this.#engine.getMany([stored])[0]);
+    const entry = this.#overlay.find(key);
+    if (!entry.isKnown) this.#load([entry]);
+    return entry.record;
   }
 
   /** Iterates over a range in the engine. It doesn't see pending changes, so write them first. */
   range(start: Uint8Array, end: Uint8Array): Iterable<StoredRow> {
     this.#countScan();
-    return currentRecords(this.#engine, currentRange(start, end), this.#rangeRowsMax);
+    return this.#reporting(
+      currentRecords(this.#engine, currentRange(start, end), this.#rangeRowsMax),
+    );
+  }
+
+  *#reporting(rows: Iterable<StoredRow>): Iterable<StoredRow> {
+    for (const row of rows) {
+      this.#scannedKeys += 1;
+      if (this.#scannedKeys % KEYS_PER_PROGRESS === 0) this.#onProgress?.();
+      yield row;
+    }
   }
 
   /**
@@ -289,7 +300,7 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** Iterates over a lease's keys in the engine. It doesn't see pending changes. */
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }> {
-    return this.#leases.keysOf(id, this.#rangeRowsMax);
+    return this.#reporting(this.#leases.keysOf(id, this.#rangeRowsMax));
   }
 
   put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void {
@@ -321,6 +332,7 @@ export class PendingEffects implements StateView, EffectSink {
 
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void {
     this.#batch.delete(this.#noteDelete(key, revision, previous));
+    this.#overlay.delete(key);
   }
 
   /**
@@ -332,9 +344,11 @@ export class PendingEffects implements StateView, EffectSink {
     const row = this.#noteDelete(key, of.revision, previous);
     if (of.deleted < this.#pointTombstonesMax) {
       this.#batch.delete(row);
+      this.#overlay.delete(key);
     } else if (of.deleted === this.#pointTombstonesMax) {
       const { start, end } = currentRange(of.start, of.end);
       this.#batch.deleteRange(start, end);
+      this.#overlay.deleteRange(of);
       this.#hasPendingTombstone = true;
     }
   }
@@ -350,20 +364,23 @@ export class PendingEffects implements StateView, EffectSink {
       key,
       previousRevision: previous.modRevision,
     });
-    this.#hash(bytes.subarray(0, eventEnd));
+    this.#hash(scratch.slice(SLICES.event, 0, eventEnd));
     bytes[eventEnd] = TAG_KEY;
     bytes.set(key, eventEnd + 1);
     const keyEnd = eventEnd + 1 + key.length;
     const history = this.#historyBatch(revision);
-    this.#superseded.add(keyEnd, { key, record: previous }, history);
+    // RocksDB inserts rows faster in their order, which is newest first. But if this revision has
+    // also put the key, both rows have one key, and the tombstone must replace the record.
+    const isOlder = previous.modRevision < revision;
+    if (!isOlder) this.#superseded.add(keyEnd, { key, record: previous }, history);
     const segment = this.#segment.first;
     const tombstoneEnd = writeHistoryKey(scratch, keyEnd, { segment, key, revision });
-    history.put(bytes.subarray(keyEnd, tombstoneEnd), TOMBSTONE);
+    history.put(scratch.slice(SLICES.record, keyEnd, tombstoneEnd), TOMBSTONE);
+    if (isOlder) this.#superseded.add(keyEnd, { key, record: previous }, history);
     if (this.#ahead.bytes >= this.#aheadBytes) this.#writeAhead();
     this.stats.keys -= 1;
     this.#leases.move(key, previous.lease, NO_LEASE);
-    this.#overlay.delete(key);
-    return bytes.subarray(eventEnd, keyEnd);
+    return scratch.slice(SLICES.key, eventEnd, keyEnd);
   }
 
   /**
@@ -572,6 +589,7 @@ export class PendingEffects implements StateView, EffectSink {
       this.#batch.put(key, Uint8Array.of(EVENT_BLOCK_FORMAT));
     }
     [this.#hasSkipped, this.#firstPending] = [false, 0];
+    this.#scannedKeys = 0;
     this.#superseded.close();
     this.#leases.write();
     this.#idempotency.write();
@@ -595,12 +613,16 @@ export class PendingEffects implements StateView, EffectSink {
     this.#leases.forget();
   }
 
-  /** Decodes a key's stored row, and caches the record or its absence in the overlay. */
-  #add(key: Uint8Array, stored: Uint8Array, row: Uint8Array | undefined): StoredRecord | undefined {
-    const location = { path: this.#engine.path, key: stored };
-    const record = row === undefined ? undefined : decodeRow(location, row, decodeRecord);
-    this.#overlay.add(key, record);
-    return record;
+  /** Fills entries of the overlay from the engine. */
+  #load(entries: readonly OverlayEntry[]): void {
+    const keys = entries.map(({ key }) => currentKey(key));
+    const rows = this.#engine.getMany(keys);
+    for (const [at, entry] of entries.entries()) {
+      const location = { path: this.#engine.path, key: keys[at] ?? entry.key };
+      const row = rows[at];
+      entry.record = row && decodeRow(location, row, decodeRecord);
+      entry.isKnown = true;
+    }
   }
 
   /** Reserves buffer space for all rows of one change: event, record, key and history. */

@@ -51,22 +51,22 @@ function keyOfOneCrc(n: number): Uint8Array {
 test("the write path's record cache remembers that a key doesn't exist after it has been looked up once", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   const key = keyOf("a");
-  assert.equal(overlay.find(key), undefined);
-  overlay.add(key, undefined);
-  assert.notEqual(overlay.find(key), undefined);
-  assert.equal(overlay.find(keyOf("a"))?.record, undefined);
+  assert.equal(overlay.find(key).isKnown, false);
+  Object.assign(overlay.find(key), { record: undefined, isKnown: true });
+  assert.ok(overlay.find(key).isKnown);
+  assert.equal(overlay.find(keyOf("a")).record, undefined);
 });
 
 test("a batch sees its own changes, and the next batch sees the final ones", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
-  overlay.add(keyOf("a"), recordOf(1));
+  Object.assign(overlay.find(keyOf("a")), { record: recordOf(1), isKnown: true });
   overlay.change(keyOf("a"), recordOf(2));
-  assert.deepEqual(overlay.find(keyOf("a"))?.record, recordOf(2));
+  assert.deepEqual(overlay.find(keyOf("a")).record, recordOf(2));
   overlay.settle();
-  assert.deepEqual(overlay.find(keyOf("a"))?.record, recordOf(2));
+  assert.deepEqual(overlay.find(keyOf("a")).record, recordOf(2));
   overlay.delete(keyOf("a"));
   overlay.settle();
-  assert.equal(overlay.find(keyOf("a")), undefined, "the engine knows that it is gone");
+  assert.equal(overlay.find(keyOf("a")).isKnown, false, "the engine knows that it is gone");
 });
 
 test("a key that was written and then deleted in one batch does not come back", () => {
@@ -75,28 +75,28 @@ test("a key that was written and then deleted in one batch does not come back", 
   overlay.settle();
   overlay.change(keyOf("a"), recordOf(2));
   overlay.delete(keyOf("a"));
-  assert.equal(overlay.find(keyOf("a"))?.record, undefined);
+  assert.equal(overlay.find(keyOf("a")).record, undefined);
   overlay.settle();
-  assert.equal(overlay.find(keyOf("a")), undefined);
+  assert.equal(overlay.find(keyOf("a")).isKnown, false);
 });
 
 test("a record that a write batch has read but not changed isn't added to the record cache", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
-  overlay.add(keyOf("a"), recordOf(1));
+  Object.assign(overlay.find(keyOf("a")), { record: recordOf(1), isKnown: true });
   overlay.settle();
-  assert.equal(overlay.find(keyOf("a")), undefined);
+  assert.equal(overlay.find(keyOf("a")).isKnown, false);
 });
 
 test("keys with the same hash keep separate cached records, during a write batch and after it", () => {
   const [one, other] = collidingKeys();
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   overlay.change(one, recordOf(1));
-  assert.equal(overlay.find(other), undefined);
+  assert.equal(overlay.find(other).isKnown, false);
   overlay.change(other, recordOf(2));
-  assert.deepEqual(overlay.find(one)?.record, recordOf(1));
+  assert.deepEqual(overlay.find(one).record, recordOf(1));
   overlay.settle();
-  assert.deepEqual(overlay.find(other)?.record, recordOf(2));
-  assert.deepEqual(overlay.find(one)?.record, recordOf(1));
+  assert.deepEqual(overlay.find(other).record, recordOf(2));
+  assert.deepEqual(overlay.find(one).record, recordOf(1));
 });
 
 test("keys crafted to share a CRC-32 don't degrade lookups to a linear search", () => {
@@ -129,7 +129,7 @@ test("records that a batch has read stay intact while it changes other records",
   for (const [at, key] of keys.entries()) overlay.change(key, large(at + 1));
   overlay.settle();
   const read = keys.flatMap((key, at) => {
-    const record = overlay.find(key)?.record;
+    const record = overlay.find(key).record;
     return record === undefined ? [] : [{ record, revision: at + 1 }];
   });
   assert.ok(read.length > 50, `${read.length} are in memory`);

@@ -4,6 +4,7 @@
  * converting each to a string.
  */
 import {
+  type KeyRange,
   readRecord,
   recordBytes,
   type Scratch,
@@ -96,6 +97,10 @@ export class RecordCache {
     if (slot >= 0) this.#slots[slot] = NOWHERE;
   }
 
+  clear(): void {
+    this.#slots.fill(NOWHERE);
+  }
+
   /** Returns the slot of this key's entry, or -1 if the ring buffer doesn't hold it. */
   #find({ key, hash }: HashedKey): number {
     const first = (hash & this.#bucketMask) * WAYS;
@@ -155,20 +160,22 @@ export class RecordCache {
 }
 
 /** A key's record as the current batch sees it. `record` is undefined if there's no such key. */
-export interface KnownRecord extends HashedKey {
+export interface OverlayEntry extends HashedKey {
   record: StoredRecord | undefined;
+  /** False until the record has been read from the engine, unless it was cached or written. */
+  isKnown: boolean;
   isChanged: boolean;
   /** The next key with the same hash, in a collision chain. */
-  readonly next: KnownRecord | null;
+  readonly next: OverlayEntry | null;
 }
 
 export class RecordOverlay {
   #cache: RecordCache;
   readonly #secret: HashSecret;
-  #known = new Map<number, KnownRecord>();
-  readonly #changed: KnownRecord[] = [];
+  #known = new Map<number, OverlayEntry>();
+  readonly #changed: OverlayEntry[] = [];
   /** The last key that was looked up, cached because it's usually changed next. */
-  #last: KnownRecord | null = null;
+  #last: OverlayEntry | null = null;
 
   /**
    * Creates the in-memory layer of records.
@@ -184,27 +191,17 @@ export class RecordOverlay {
     this.#cache = new RecordCache(cacheBytes);
   }
 
-  /**
-   * Looks up a key's record in memory.
-   * @returns undefined if it must be read from the engine
-   */
-  find(key: Uint8Array): KnownRecord | undefined {
+  /** Returns a key's entry, and adds one if there is none. Don't modify `key` afterwards. */
+  find(key: Uint8Array): OverlayEntry {
     if (this.#last?.key === key) return this.#last;
-    const hash = keyedHash(this.#secret, key);
-    const known = this.#knownAs({ key, hash });
-    if (known !== undefined) return known;
-    const record = this.#cache.get({ key, hash });
-    return record === undefined ? undefined : this.#insert({ key, hash }, record);
-  }
-
-  /** Caches the stored record of a key that isn't cached yet. Don't modify `key` afterwards. */
-  add(key: Uint8Array, record: StoredRecord | undefined): KnownRecord {
-    return this.#insert({ key, hash: keyedHash(this.#secret, key) }, record);
+    const hashed = { key, hash: keyedHash(this.#secret, key) };
+    return this.#knownAs(hashed) ?? this.#insert(hashed, this.#cache.get(hashed));
   }
 
   /** Records that a command wrote the key. */
   change(key: Uint8Array, record: StoredRecord): void {
-    const known = this.find(key) ?? this.add(key, record);
+    const known = this.find(key);
+    known.isKnown = true;
     known.record = record;
     if (!known.isChanged) this.#changed.push(known);
     known.isChanged = true;
@@ -219,6 +216,17 @@ export class RecordOverlay {
     const known = this.#knownAs(hashed);
     if (known !== undefined) known.record = undefined;
     this.#cache.delete(hashed);
+  }
+
+  /** Records that a command deletes a large range. That empties the cache, which has no order. */
+  deleteRange({ start, end }: KeyRange): void {
+    this.#cache.clear();
+    for (const first of this.#known.values()) {
+      for (let known: OverlayEntry | null = first; known !== null; known = known.next) {
+        const isBeforeEnd = end.length === 0 || Buffer.compare(known.key, end) < 0;
+        if (isBeforeEnd && Buffer.compare(known.key, start) >= 0) known.record = undefined;
+      }
+    }
   }
 
   /**
@@ -236,7 +244,7 @@ export class RecordOverlay {
     this.#last = null;
   }
 
-  #knownAs({ key, hash }: HashedKey): KnownRecord | undefined {
+  #knownAs({ key, hash }: HashedKey): OverlayEntry | undefined {
     for (let known = this.#known.get(hash) ?? null; known !== null; known = known.next) {
       if (!isSameKey(known.key, key)) continue;
       this.#last = known;
@@ -245,9 +253,9 @@ export class RecordOverlay {
     return undefined;
   }
 
-  #insert({ key, hash }: HashedKey, record: StoredRecord | undefined): KnownRecord {
+  #insert({ key, hash }: HashedKey, record: StoredRecord | undefined): OverlayEntry {
     const next = this.#known.get(hash) ?? null;
-    const known = { key, hash, record, isChanged: false, next };
+    const known = { key, hash, record, isKnown: record !== undefined, isChanged: false, next };
     this.#known.set(hash, known);
     this.#last = known;
     return known;

@@ -84,3 +84,22 @@ test("a corrupt or stopping node rejects requests with CORRUPT or SHUTTING_DOWN,
   memberState.stop();
   assert.equal(memberState.rejection()?.code, "SHUTTING_DOWN");
 });
+
+test("during a long apply, a node stays ready for up to a minute while a quorum confirms it", () => {
+  const health = new Health(limits);
+  assert.ok(!health.extend(0, 0), "it has never been ready");
+  health.succeeded(0);
+  for (let nowMs = 100; nowMs <= 61_000; nowMs += 100) {
+    health.extend(nowMs, nowMs);
+    assert.equal(reason(health, nowMs) === "", nowMs <= 60_300);
+  }
+});
+
+test("a long apply doesn't keep a node ready that was cut off, or make it ready again", () => {
+  const health = new Health(limits);
+  health.succeeded(0);
+  assert.ok(health.extend(400, 200));
+  assert.ok(!health.extend(600, 200));
+  assert.ok(!health.extend(700, 700));
+  assert.match(reason(health, 700), /succeeded 700 ms ago/);
+});

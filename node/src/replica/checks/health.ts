@@ -1,6 +1,9 @@
 /**
  * The readiness check: a read barrier at a fixed interval. A node is ready if one has succeeded
  * recently.
+ *
+ * A large delete delays the reads of all members at once, so no other one would serve better. A
+ * ready node therefore stays ready while it works on such an entry and a quorum confirms its probes.
  */
 import type { NodeId, RaftStatus } from "../../raft/index.ts";
 
@@ -17,10 +20,14 @@ export interface HealthFacts {
   readonly appliedIndex: number;
 }
 
+/** How long progress can stand in for a read. No entry takes this long on a working disk. */
+const EXTENSION_MS_MAX = 60_000;
+
 export class Health {
   readonly #limits: HealthLimits;
   #lastProbeMs = Number.NEGATIVE_INFINITY;
   #lastSuccessMs = Number.NEGATIVE_INFINITY;
+  #extendedToMs = Number.NEGATIVE_INFINITY;
   #leader: NodeId | null = null;
 
   constructor(limits: HealthLimits) {
@@ -51,6 +58,22 @@ export class Health {
     this.#lastSuccessMs = nowMs;
   }
 
+  /**
+   * Keeps a ready node ready. Call it at each tick while a long apply makes progress.
+   * @param confirmedAtMs when the latest barrier that a quorum has confirmed was requested
+   * @returns whether the node is still ready
+   */
+  extend(nowMs: number, confirmedAtMs: number): boolean {
+    // A probe must have followed the last one in time, or the node was cut off in between.
+    if (this.#isRecent(confirmedAtMs) && nowMs - this.#lastSuccessMs <= EXTENSION_MS_MAX)
+      this.#extendedToMs = confirmedAtMs;
+    return this.#isRecent(nowMs);
+  }
+
+  #isRecent(atMs: number): boolean {
+    return atMs - Math.max(this.#lastSuccessMs, this.#extendedToMs) <= this.#limits.healthTimeoutMs;
+  }
+
   /** Records the current leader, and returns true if it has changed. */
   noteLeader(leader: NodeId | null): boolean {
     if (leader === this.#leader) return false;
@@ -66,8 +89,8 @@ export class Health {
     if (raft.role === "learner" && gap > this.#limits.learnerGapMax) {
       return `this learner is ${gap} entries behind`;
     }
+    if (this.#isRecent(facts.nowMs)) return "";
     const age = facts.nowMs - this.#lastSuccessMs;
-    if (age <= this.#limits.healthTimeoutMs) return "";
     return Number.isFinite(age)
       ? `the last linearizable read succeeded ${Math.round(age)} ms ago`
       : "no linearizable read has succeeded yet";

@@ -82,6 +82,8 @@ interface Granted {
 }
 
 export class ReadBarriers implements PendingRequests {
+  /** When the latest barrier that a quorum has confirmed was requested. It may not be applied. */
+  confirmedAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #readsMax: number;
   #joining: PendingRead[] = [];
   readonly #asked = new NumberedQueue<Asked>();
@@ -132,6 +134,7 @@ export class ReadBarriers implements PendingRequests {
       const asked = this.#asked.take(requestCount(id));
       if (asked === undefined) continue;
       this.#granted.push({ index, waiters: asked.waiters });
+      this.confirmedAtMs = Math.max(this.confirmedAtMs, asked.askedAtMs);
       this.#age.confirmed({ askedAtMs: asked.askedAtMs, index });
     }
     this.#serve(appliedIndex);

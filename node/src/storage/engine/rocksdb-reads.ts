@@ -19,7 +19,7 @@ export interface RawIterator {
 /** The read operations on a RocksDB database, which must be open. */
 export interface RocksReads {
   /** Returns the keys' values, stopping at the first one that wasn't read within `msMax`. */
-  getMany(keys: readonly Uint8Array[], msMax: number | undefined): Items;
+  getMany(keys: readonly Uint8Array[], msMax: number | undefined, target?: Uint8Array): Items;
   /** Stops at the first key that isn't in memory. Without the add-on, it reads from the disk. */
   getCached(keys: readonly Uint8Array[]): Items;
   iterate(range: EngineRange): RawIterator;
@@ -40,7 +40,10 @@ export function createReads(context: DatabaseContext, native: StorageAddon | nul
   }
   const handle = binding.db_get_handle(context);
   return {
-    getMany: (keys, msMax = 0) => unpack(native.getMany(handle, pack(keys), msMax)),
+    getMany: (keys, msMax = 0, target = NO_TARGET) => {
+      const read = native.getMany(handle, pack(keys), msMax, target);
+      return unpack(typeof read === "number" ? target.subarray(0, read) : read);
+    },
     getCached: (keys) => unpack(native.getCached(handle, pack(keys))),
     iterate: (range) =>
       range.sharesMemory && !range.reverse && range.values !== false
@@ -109,6 +112,7 @@ function iteratePacked(native: StorageAddon, handle: bigint, range: EngineRange)
 }
 
 const LENGTH_BYTES = 4;
+const NO_TARGET = new Uint8Array(0);
 const scratch = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** Packs items into a shared buffer. The result is valid until the next call. */
@@ -125,7 +129,7 @@ function pack(items: readonly Uint8Array[]): Uint8Array {
   return packed.subarray(0, at);
 }
 
-function unpack(packed: Buffer): Items {
+function unpack(packed: Uint8Array): Items {
   const { buffer, byteOffset } = packed;
   const view = new DataView(buffer, byteOffset, packed.length);
   const items: (Uint8Array | undefined)[] = [];

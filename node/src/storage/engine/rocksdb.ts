@@ -228,11 +228,15 @@ export class RocksEngine implements Engine {
     return binding.db_get_handle(this.#context);
   }
 
-  getMany(keys: readonly Uint8Array[], msMax?: number): readonly (Uint8Array | undefined)[] {
+  getMany(
+    keys: readonly Uint8Array[],
+    msMax?: number,
+    target?: Uint8Array,
+  ): readonly (Uint8Array | undefined)[] {
     this.#assertOpen();
     if (keys.length === 0) return [];
     try {
-      const rows = this.#reads.getMany(keys, msMax);
+      const rows = this.#reads.getMany(keys, msMax, target);
       // If the time limit passed before any key was read, read one without it to make progress.
       return rows.length > 0 ? rows : this.getMany(keys.slice(0, 1));
     } catch (cause) {

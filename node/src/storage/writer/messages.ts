@@ -94,6 +94,8 @@ export interface StorageGauges {
 }
 
 export type WriterResponse =
+  /** A long apply is still at work. */
+  | { readonly type: "progress" }
   | {
       readonly type: "opened";
       readonly recovered: Recovered;

@@ -101,7 +101,8 @@ try {
   const states = new RocksDirectories(`${setup.root}/${MEMBER_DIRECTORY}`, setup.rocks, fail);
   const random = (): number => randomBytes(4).readUInt32BE() / 0x1_0000_0000;
   const onNotice = (text: string): void => respond({ type: "notice", text });
-  LogAndState.open({ ...setup, files: realFiles, states, random, onNotice }, serve);
+  const onProgress = (): void => respond({ type: "progress" });
+  LogAndState.open({ ...setup, files: realFiles, states, random, onNotice, onProgress }, serve);
 } catch (error) {
   fail(error);
 }

@@ -89,6 +89,11 @@ export class JsonCall extends CallStream {
     };
   }
 
+  sendEach(message: Uint8Array, suffixes: readonly ArrayLike<number>[]): Promise<void> | undefined {
+    const sent = suffixes.map((one) => this.send(Buffer.concat([message, Uint8Array.from(one)])));
+    return Promise.all(sent).then(() => undefined);
+  }
+
   beginMessage(bytes: number, wireBytes?: number): void {
     const writer = new JsonWriter(this.#method.codecs[1]);
     this.#outgoing = { writer, bytes, wireBytes, convertedBytes: 0 };
