@@ -9,6 +9,7 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { makeEtcd, put, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { deleteOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+import { mockPeriodicTasks } from "../../../testing/service/periodic-tasks.ts";
 
 const KV = "etcdserverpb.KV";
 const VALUE_BYTES = 1_500_000;
@@ -28,20 +29,19 @@ async function watchDeletion(etcd: TestEtcd, keys: number, value: string) {
 /** Waits until the first part of the response has filled the client's flow control window. */
 async function awaitFirstPart({ service }: TestEtcd): Promise<void> {
   for (let turns = 0; turns < 50; await turn()) {
-    turns = Math.abs(service.watchBuffers.bytes - VALUE_BYTES) < 100 ? turns + 1 : 0;
+    turns = Math.abs(service.watchBuffers.bytes - VALUE_BYTES) < 200 ? turns + 1 : 0;
   }
 }
 
 test("a revision of 18 MB arrives as one response, with one event in memory", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   const { call, request } = await watchDeletion(etcd, 12, "1".repeat(VALUE_BYTES));
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const advance = mockPeriodicTasks(t);
   await call.send(watchOf("quiet", "", { progressNotify: true })).next();
   await call.send(request).next();
   await awaitFirstPart(etcd);
   // No progress notification or new watch may come between the parts of the response.
-  t.mock.timers.tick(6_000);
-  t.mock.timers.reset();
+  await advance(6_000);
   call.send(watchOf("b", ""));
   await put(etcd, "a", "later");
   const sizes = (await call.next())?.events.map(({ prevKv }) => prevKv?.value.length);
@@ -64,9 +64,9 @@ test("a watch's gRPC stream is reset if its revision is compacted while a large 
 test("a revision too large for any client cancels its watch with advice in the error", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   const { call, request } = await watchDeletion(etcd, 4, "1".repeat(VALUE_BYTES));
-  const { encode } = WatchResponse;
-  t.mock.method(WatchResponse, "encode", (response: WatchResponse) =>
-    response.events.length > 0 ? { length: 2 ** 30 } : encode(response),
+  const { concat } = Buffer;
+  t.mock.method(Buffer, "concat", (parts: Uint8Array[], bytes?: number) =>
+    parts.some(({ length }) => length > VALUE_BYTES) ? { length: 2 ** 30 } : concat(parts, bytes),
   );
   await call.send(request).next();
   assert.match((await call.next())?.cancelReason ?? "", /2 GiB .* with fragments/);

@@ -12,6 +12,7 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { makeEtcd, put, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { deleteOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+import { mockPeriodicTasks } from "../../../testing/service/periodic-tasks.ts";
 
 function watch(etcd: TestEtcd) {
   return etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
@@ -80,7 +81,7 @@ test("a watch that is canceled between the parts of a revision still gets the re
   const codecs = [DeleteRangeRequest, DeleteRangeResponse] as const;
   const removal = etcd.call("etcdserverpb.KV/DeleteRange", codecs);
   const { header } = await etcd.ask(removal, deleteOf("a", "b"));
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const advance = mockPeriodicTasks(t);
   const call = watch(etcd);
   await call.send(watchOf("z", "", { progressNotify: true })).next();
   const parts = { startRevision: header?.revision ?? 0n, prevKv: true, fragment: true };
@@ -88,8 +89,7 @@ test("a watch that is canceled between the parts of a revision still gets the re
   while (etcd.service.watchBuffers.bytes < 1_400_000) await turn();
   for (let i = 0; i < 10; i += 1) await turn();
   // Advance the clock until the idle watch is due for a progress notification.
-  t.mock.timers.tick(6_000);
-  t.mock.timers.reset();
+  await advance(6_000);
   await put(etcd, "z", "1");
   call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 1n } } });
   while (etcd.service.watches.count > 1) await turn();

@@ -29,6 +29,7 @@ import { makeEtcd, makeServer, type TestEtcd } from "../../../testing/api/grpc/e
 import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
 import { makeDirectory } from "../../../testing/auth/auth.ts";
+import { mockPeriodicTasks } from "../../../testing/service/periodic-tasks.ts";
 import { TaskQueue } from "../../service/index.ts";
 
 const KV = "etcdserverpb.KV";
@@ -264,14 +265,14 @@ test("a thousand concurrent progress requests are coalesced into two responses",
 test("an idle watch survives an election, and progress never reports a future revision", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   await put(etcd, "b", "");
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const advance = mockPeriodicTasks(t);
   const call = etcd.call("etcdserverpb.Watch/Watch", watches);
   await call.send(watchOf("a", "", { startRevision: 100n, progressNotify: true })).next();
-  t.mock.timers.tick(6_000);
+  await advance(6_000);
   const second = await call.send(watchOf("b", "")).next();
   assert.ok(second?.created && (second.header?.revision ?? 0n) < 99n);
   etcd.node.memory.hasLeader = false;
-  t.mock.timers.tick(6_000);
+  await advance(6_000);
   etcd.node.memory.hasLeader = true;
   await put(etcd, "b", "");
   assert.equal((await call.next())?.events.length, 1);

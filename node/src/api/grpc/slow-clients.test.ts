@@ -14,6 +14,7 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+import { mockPeriodicTasks } from "../../../testing/service/periodic-tasks.ts";
 
 const BOUNDED = { timeout: 60_000 };
 const KV = "etcdserverpb.KV";
@@ -35,7 +36,7 @@ test("a connection takes calls while long responses wait to be read", async () =
 
 test("a slow client still receives the responses that were sent before its call ended", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const advance = mockPeriodicTasks(t);
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   for (const key of ["a", "quiet"]) await call.send(watchOf(key, "")).next();
   // Write more than fits in the client's flow control window.
@@ -43,10 +44,9 @@ test("a slow client still receives the responses that were sent before its call 
   // Simulate that the node has lost its leader for a minute, which ends the watch stream.
   Object.assign(etcd.node.memory, { hasLeader: false, staleness: 60_000 });
   for (let i = 0; i < 2; i += 1) {
-    t.mock.timers.tick(6_000);
+    await advance(6_000);
     for (let j = 0; j < 200; j += 1) await turn();
   }
-  t.mock.timers.reset();
   let response = await call.next();
   while (response !== null) response = await call.next();
   assert.deepEqual(await call.ended, { status: 14, text: "etcdserver: no leader" });
@@ -132,7 +132,7 @@ test("many watches can wait for one slow client", async (t) => {
   const note = ({ message }: Error) => warnings.push(message);
   process.on("warning", note);
   t.after(() => process.off("warning", note));
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const advance = mockPeriodicTasks(t);
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   await call.send(watchOf("a", "")).next();
   for (let i = 0; i < 20; i += 1) {
@@ -140,8 +140,7 @@ test("many watches can wait for one slow client", async (t) => {
   }
   for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(60_000));
   for (let i = 0; i < 100; i += 1) await turn();
-  t.mock.timers.tick(6_000);
+  await advance(6_000);
   for (let i = 0; i < 100; i += 1) await turn();
-  t.mock.timers.reset();
   assert.deepEqual(warnings, []);
 });
