@@ -758,7 +758,7 @@ spec:
                   default:
                     requests:
                       cpu: 100m
-                      memory: 512Mi
+                      memory: 256Mi
                   x-kubernetes-validations:
                     - rule: "!has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits) ||
                         !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k]))
@@ -2196,7 +2196,7 @@ spec:
                 resources:
                   requests:
                     cpu: 100m
-                    memory: 512Mi
+                    memory: 256Mi
                 auth:
                   serviceAccountTokens: true
                   audiences: []

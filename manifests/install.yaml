@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 5a7846556ef2933e35e141726ca14cb0
+# chart eacc8f3a9478747fc262074a314dcd6c
 ---
 apiVersion: v1
 kind: Namespace
@@ -1004,7 +1004,7 @@ spec:
                   default:
                     requests:
                       cpu: 100m
-                      memory: 512Mi
+                      memory: 256Mi
                   x-kubernetes-validations:
                     - rule: "!has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits) || !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k])) || quantity(string(self.requests[k])).compareTo(quantity(string(self.limits[k]))) <= 0)"
                       message: "a request is above its limit: raise the limit or lower the request"
@@ -2342,7 +2342,7 @@ spec:
                 resources:
                   requests:
                     cpu: 100m
-                    memory: 512Mi
+                    memory: 256Mi
                 auth:
                   serviceAccountTokens: true
                   audiences: []

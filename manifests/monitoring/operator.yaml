@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 5a7846556ef2933e35e141726ca14cb0
+# chart eacc8f3a9478747fc262074a314dcd6c
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

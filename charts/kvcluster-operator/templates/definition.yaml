@@ -705,7 +705,7 @@ spec:
                   default:
                     requests:
                       cpu: 100m
-                      memory: 512Mi
+                      memory: 256Mi
                   x-kubernetes-validations:
                     - rule: "!has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits) || !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k])) || quantity(string(self.requests[k])).compareTo(quantity(string(self.limits[k]))) <= 0)"
                       message: "a request is above its limit: raise the limit or lower the request"
@@ -2043,7 +2043,7 @@ spec:
                 resources:
                   requests:
                     cpu: 100m
-                    memory: 512Mi
+                    memory: 256Mi
                 auth:
                   serviceAccountTokens: true
                   audiences: []

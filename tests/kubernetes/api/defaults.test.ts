@@ -37,7 +37,7 @@ test("`spec: {}` is a valid cluster of three nodes with every default", async ()
       labels: {},
       annotations: {},
     },
-    resources: { requests: { cpu: "100m", memory: "512Mi" } },
+    resources: { requests: { cpu: "100m", memory: "256Mi" } },
     auth: {
       serviceAccountTokens: true,
       audiences: [],

@@ -82,7 +82,7 @@ const resources = Type.Object(
   },
   {
     description: "Resources of the node's container, as in a pod. A change rolls the pods.",
-    default: { requests: { cpu: "100m", memory: "512Mi" } },
+    default: { requests: { cpu: "100m", memory: "256Mi" } },
     ...checked([
       {
         rule:
