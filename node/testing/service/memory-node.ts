@@ -6,7 +6,13 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { type Command, type CommandResult, encodeCommand } from "../../src/kv/index.ts";
-import { EngineReader, Overlay, StateMachine, USAGE_STATS } from "../../src/mvcc/index.ts";
+import {
+  type Engine,
+  EngineReader,
+  Overlay,
+  StateMachine,
+  USAGE_STATS,
+} from "../../src/mvcc/index.ts";
 import {
   type ClusterId,
   type Configuration,
@@ -70,7 +76,7 @@ export class MemoryReplica implements ReplicaService {
   readonly #applied: AppliedListeners;
   #configuration: Configuration;
 
-  constructor(engine: MemoryEngine, member: Member, applied: AppliedListeners) {
+  constructor(engine: Engine, member: Member, applied: AppliedListeners) {
     this.#applied = applied;
     this.store = StateMachine.open(engine);
     this.reader = new EngineReader(engine);
@@ -280,7 +286,7 @@ export const blankIncarnation: Incarnation = toIncarnation("b".repeat(32));
 export class MemoryNode implements NodeService {
   readonly name = "node-1";
   readonly applied: AppliedListeners = new Set();
-  readonly memory: MemoryReplica = new MemoryReplica(new MemoryEngine(), self, this.applied);
+  readonly memory: MemoryReplica;
   phaseNow: NodePhase = "serving";
   identityNow: Identity | null = {
     clusterId: toClusterId(clusterId),
@@ -291,6 +297,10 @@ export class MemoryNode implements NodeService {
   openSnapshots = 0;
   /** Snapshots are aborted after this many chunks. */
   snapshotChunksMax: number = Number.POSITIVE_INFINITY;
+
+  constructor(engine: Engine = new MemoryEngine()) {
+    this.memory = new MemoryReplica(engine, self, this.applied);
+  }
 
   phase(): NodePhase {
     return this.phaseNow;

@@ -96,6 +96,7 @@ export interface TestEtcd extends AsyncDisposable {
   /** The in-memory node that holds the server's data. */
   readonly node: MemoryNode;
   readonly service: Service;
+  readonly bearer: Api["bearer"];
   /**
    * Starts a gRPC call.
    * @param grants all permissions by default; null sends no token
@@ -134,7 +135,11 @@ export function makeServer({ setup }: Api): GrpcServer {
 }
 
 export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
-  const api = await makeApi(...flags);
+  return await serveEtcd(await makeApi(...flags));
+}
+
+/** Serves etcd's API for the store of `api`. Disposing of the result also disposes of `api`. */
+export async function serveEtcd(api: Api): Promise<TestEtcd> {
   const { service } = api.setup;
   const server = makeServer(api);
   const address = await server.listen("127.0.0.1", 0);
@@ -156,6 +161,7 @@ export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
     logged: api.logged,
     node: api.node,
     service,
+    bearer: api.bearer,
     call: callOn(session),
     connect: (options) => {
       const other = connect(`http://${address}`);

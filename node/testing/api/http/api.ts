@@ -80,13 +80,13 @@ export function makeApi(...flags: readonly string[]): Promise<TestApi> {
 export async function makeApiWith(
   flags: readonly string[],
   certificate: CertificateSource | null,
+  node: MemoryNode = new MemoryNode(),
 ): Promise<TestApi> {
   const directory = makeDirectory();
   const secret = Buffer.from(randomBytes(32).toString("hex"));
   const config = testConfig(directory.write("secret", secret), flags);
   const logged: string[] = [];
   const logger = makeLogger(logged);
-  const node = new MemoryNode();
   const auth = await openAuth({
     config: config.auth,
     peers: { secretFile: directory.write("peer-secret", secret), ownName: node.name },
