@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
 import { appliedUpTo, endOf, term } from "../../../testing/replica/replica.ts";
 import {
@@ -204,6 +205,16 @@ test("leases that are due at the same time expire in batches", async () => {
   const renewal = leader.renew(500n);
   leader.confirm();
   assert.deepEqual(await renewal, [100]);
+});
+
+test("a backlog of leases expires at two batches per tick, one after the other", async () => {
+  const leader = new Leader();
+  leader.apply(...Array.from({ length: 1000 }, (_, id) => granted(BigInt(id + 1), 100)));
+  leader.nowMs = 100;
+  leader.lessor.tick();
+  assert.equal(leader.proposed.length, 256);
+  await turn();
+  assert.equal(leader.proposed.length, 512);
 });
 
 test("a lease that is granted or renewed between two ticks counts its TTL from that moment", async () => {

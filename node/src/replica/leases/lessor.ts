@@ -28,9 +28,11 @@ export interface LessorOptions {
 }
 
 /** Number of leases that a new leader reads from storage per tick to start their timers. */
-const LOADED_PER_TICK = 1000;
+const LOADED_PER_TICK = 2000;
 /** Maximum number of lease expiries in flight. Applying that many takes about 20 ms. */
 const ENDING_MAX = 256;
+/** Maximum number of such batches that a tick starts, each once the one before it is applied. */
+const BATCHES_PER_TICK = 2;
 
 interface Tenure {
   readonly term: number;
@@ -91,7 +93,7 @@ export class Lessor {
     }
   }
 
-  tick(): void {
+  tick(batches: number = BATCHES_PER_TICK): void {
     const tenure = this.#present();
     if (tenure === null) {
       this.#tenure = null;
@@ -105,7 +107,7 @@ export class Lessor {
     tenure.timers.advance(nowMs);
     this.#load(tenure);
     const endingMax = this.#options.takesExpiry() ? ENDING_MAX - tenure.ending : 0;
-    for (const lease of tenure.timers.pass(nowMs, endingMax)) this.#end(tenure, lease);
+    for (const lease of tenure.timers.pass(nowMs, endingMax)) this.#end(tenure, lease, batches - 1);
     tenure.checkpoints.tick();
   }
 
@@ -177,7 +179,7 @@ export class Lessor {
     checkpoints.inherit({ lease, grantedAt }, { isMarked: idleSinceMs !== null });
   }
 
-  #end(tenure: Tenure, lease: bigint): void {
+  #end(tenure: Tenure, lease: bigint, batchesLeft: number): void {
     const { term, timers } = tenure;
     const grantedAt = timers.grantedAt(lease);
     const row = this.#options.reader.lease(lease);
@@ -192,6 +194,7 @@ export class Lessor {
     const ended = (isRetried: boolean): void => {
       tenure.ending -= weight;
       if (isRetried) timers.retry(lease);
+      else if (tenure.ending === 0 && batchesLeft > 0) this.tick(batchesLeft);
     };
     this.#options.propose({ type: "expireLease", lease, term, grantedAt }).then(
       (result) => ended(result.type === "failed" && result.code === "WRONG_SHARD"),
