@@ -372,6 +372,25 @@ test("neither pings nor an incomplete HTTP/2 preface keep an idle connection ope
   }
 });
 
+test("an idle connection stays open until a drain, but only if it's authenticated", async () => {
+  const [known, anonymous] = [await RawClient.connect(), await RawClient.connect()];
+  for (const client of [known, anonymous]) {
+    await client.send(frames.request(1), frames.end(1));
+    client.streams[0]?.claim(client === known ? { issuer: "test", subject: "alice" } : null);
+    client.streams[0]?.end(trailers);
+    await client.send();
+    assert.equal(client.connection.isBusy, false);
+    await client.wait(73);
+    await client.wait(3600);
+  }
+  assert.deepEqual([anonymous.goAway, anonymous.state], ["0 ", "destroyed"]);
+  assert.deepEqual([known.goAway, known.state], [null, "open"]);
+  known.connection.drain();
+  await known.send();
+  await known.wait(32);
+  assert.deepEqual([known.goAway, known.state], ["0 ", "destroyed"]);
+});
+
 test("a draining connection ignores new requests and finishes the others", async () => {
   const client = await RawClient.connect();
   await client.send(frames.request(1), frames.end(1));
