@@ -5,7 +5,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { bytesOf, ORIGIN, putEntries, putEntry } from "../../testing/storage/storage.ts";
+import { bytesOf, hashAfter, ORIGIN, putEntries, putEntry } from "../../testing/storage/storage.ts";
+import { type Command, encodeCommand } from "../kv/index.ts";
 import type { StorageError } from "../mvcc/errors.ts";
 import { type Entry, type SnapshotMetadata, toLogIndex } from "../raft/index.ts";
 import type {
@@ -47,6 +48,26 @@ function scanAll(storage: Storage): Promise<ScanResult> {
     countMax: 0,
   });
 }
+
+function entryOf(index: number, command: Command): Entry {
+  const data = encodeCommand({ origin: ORIGIN, sequence: index, timestampMs: 1 }, command);
+  return { ...putEntry(index), data };
+}
+
+/** Returns a command that puts the keys from "key 0" on. */
+function putMany(keys: number): Command {
+  const put = { type: "put", value: bytesOf("value"), condition: { type: "none" } } as const;
+  const operations = Array.from({ length: keys }, (_, n) => ({ ...put, key: bytesOf(`key ${n}`) }));
+  return { type: "batch", operations };
+}
+
+const DELETE_ALL: Command = {
+  type: "deleteRange",
+  start: bytesOf("key"),
+  end: bytesOf("kez"),
+  keysMax: 10_000,
+  bytesMax: 1 << 30,
+};
 
 interface Opened extends OpenedStorage {
   readonly directory: DataDir;
@@ -286,6 +307,58 @@ describe("how the storage layer reports damaged or inconsistent files", () => {
       await opened.close();
       opened.directory.close();
       assert.equal(fatal.length, 1);
+    });
+  });
+});
+
+describe("storage on a real disk under a changing load", () => {
+  it("storage reports progress during a large delete, but not during a small one", async () => {
+    await withDirectory(async (path) => {
+      const opened = await open(path);
+      const { storage } = opened;
+      try {
+        const commands = [putMany(100), DELETE_ALL, putMany(5000), DELETE_ALL];
+        await appendTo(
+          storage,
+          commands.map((command, n) => entryOf(2 + n, command)),
+        );
+        assert.equal((await applyTo(storage, 4)).summary.keys, 5000);
+        assert.equal(storage.progressAtMs, Number.NEGATIVE_INFINITY);
+        const startedMs = performance.now();
+        assert.equal((await applyTo(storage, 5)).summary.keys, 0);
+        assert.ok((storage.progressAtMs ?? 0) >= startedMs);
+      } finally {
+        await close(opened);
+      }
+    });
+  });
+
+  it("resizing the caches during writes changes no data, also after a restart", async () => {
+    // Large puts overflow the small caches, and the other commands go to the writer thread.
+    const entries = putEntries(2, 160, { valueBytes: 60_000 })
+      .with(68, entryOf(70, DELETE_ALL))
+      .with(88, entryOf(90, putMany(100)));
+    const write = async ({ storage, sizeFor }: Opened, entry: Entry): Promise<void> => {
+      const { index } = entry;
+      await appendTo(storage, [entry]);
+      const applied = applyTo(storage, index);
+      if (index % 7 === 0) sizeFor(index % 2 === 0 ? "light" : "heavy");
+      await applied;
+      if (index % 11 === 0) sizeFor("light");
+      const [record] = storage.reader.getMany([bytesOf(`key ${index % 17}`)]);
+      assert.equal(record?.modRevision, index === 70 ? undefined : index);
+    };
+    await withDirectory(async (path) => {
+      const first = await open(path);
+      const log = [...(await readFrom(first.storage, 1, 1)), ...entries];
+      try {
+        for (const entry of entries) await write(first, entry);
+      } finally {
+        await close(first);
+      }
+      const second = await open(path);
+      await close(second);
+      assert.equal(second.recovered.summary.hash, hashAfter(log, log.length));
     });
   });
 });
