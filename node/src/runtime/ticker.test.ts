@@ -19,4 +19,11 @@ test("periodic tasks share one timer, run once after a pause, and can be stopped
   stops[0]?.();
   tick(60_000);
   assert.deepEqual(runs, { 100: 40, 500: 9, 2000: 3 });
+  every(50, () => {});
+  every(100, () => runs[100]++);
+  for (let n = 0; n < 100; n += 1) {
+    nowMs += 80;
+    t.mock.timers.tick(50);
+  }
+  assert.ok(runs[100] <= 40 + 80, "a late timer made a task run too often");
 });

@@ -57,7 +57,8 @@ export class Ticker {
     for (const [ms, group] of this.#groups) {
       group.waitedMs += elapsedMs;
       if (group.waitedMs < ms - this.#tickMs / 2) continue;
-      group.waitedMs = 0;
+      // Make up for an early run, or Raft's clock would be fast on a busy node.
+      group.waitedMs = Math.min(0, group.waitedMs - ms);
       for (const task of group.tasks) task();
     }
   }

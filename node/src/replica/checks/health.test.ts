@@ -95,11 +95,17 @@ test("during a long apply, a node stays ready for up to a minute while a quorum 
   }
 });
 
-test("a long apply doesn't keep a node ready that was cut off, or make it ready again", () => {
+test("during a long apply, a node is unready only while it has no quorum", () => {
   const health = new Health(limits);
   health.succeeded(0);
-  assert.ok(health.extend(400, 200));
+  assert.ok(health.extend(200, 200) && health.extend(400, 200));
   assert.ok(!health.extend(600, 200));
-  assert.ok(!health.extend(700, 700));
-  assert.match(reason(health, 700), /succeeded 700 ms ago/);
+  assert.ok(health.extend(700, 700));
+});
+
+test("a long apply doesn't make a node ready that is catching up", () => {
+  const health = new Health(limits);
+  health.succeeded(0);
+  health.extend(100, 100);
+  assert.ok(!health.extend(5000, 5000) && !health.extend(5100, 5100));
 });

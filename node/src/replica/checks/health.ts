@@ -28,6 +28,7 @@ export class Health {
   #lastProbeMs = Number.NEGATIVE_INFINITY;
   #lastSuccessMs = Number.NEGATIVE_INFINITY;
   #extendedToMs = Number.NEGATIVE_INFINITY;
+  #longApply = { seenAtMs: Number.NEGATIVE_INFINITY, wasReady: false };
   #leader: NodeId | null = null;
 
   constructor(limits: HealthLimits) {
@@ -64,8 +65,11 @@ export class Health {
    * @returns whether the node is still ready
    */
   extend(nowMs: number, confirmedAtMs: number): boolean {
-    // A probe must have followed the last one in time, or the node was cut off in between.
-    if (this.#isRecent(confirmedAtMs) && nowMs - this.#lastSuccessMs <= EXTENSION_MS_MAX)
+    // A node that wasn't ready when the apply began is catching up, so the others serve better.
+    const hasBegun = nowMs - this.#longApply.seenAtMs > this.#limits.healthTimeoutMs;
+    const wasReady = this.#isRecent(nowMs) || (!hasBegun && this.#longApply.wasReady);
+    this.#longApply = { seenAtMs: nowMs, wasReady };
+    if (wasReady && nowMs - this.#lastSuccessMs <= EXTENSION_MS_MAX)
       this.#extendedToMs = confirmedAtMs;
     return this.#isRecent(nowMs);
   }

@@ -115,6 +115,11 @@ export class ReadBarriers implements PendingRequests {
       const detail = `${this.#waiting} reads wait on this node (limit ${this.#readsMax})`;
       return Promise.reject(new ReplicaError("OVERLOADED", detail));
     }
+    return this.join(deadline);
+  }
+
+  /** Waits for a read barrier, however many reads are waiting. */
+  join(deadline: Deadline): Promise<LogIndex> {
     this.#waiting += 1;
     return new Promise((resolve, reject) => {
       this.#joining.push({ deadline, resolve, reject, done: false });
