@@ -14,10 +14,12 @@ import { collectNearLimit } from "./memory-pressure.ts";
 /** Below this memory limit, saving memory matters more than fewer garbage collections. */
 const HEAP_GROWTH_MEMORY_BYTES_MIN = 2 ** 30;
 const TRIM_MS = 5000;
+const NO_WORK = { requests: 0, entries: 0, logBytes: 0 };
 
 /** Returns V8's flags for a load. They apply to both threads, and leave the heap limits unchanged. */
 function flagsFor(load: Load, isSmall: boolean): readonly string[] {
   if (load === "light") {
+    // This one stays on, because it saves full collections under any load.
     const countsBuffers = "--external-memory-accounted-in-global-limit";
     return ["--heap-growing-percent=30", "--semi-space-growth-factor=1", countsBuffers];
   }
@@ -26,10 +28,10 @@ function flagsFor(load: Load, isSmall: boolean): readonly string[] {
   return [`--heap-growing-percent=${isSmall ? 0 : 300}`, "--semi-space-growth-factor=2"];
 }
 
-function readUsage(): Usage {
+function readUsage({ work = NO_WORK }: NodeProcess): Usage {
   const { user, system } = process.cpuUsage();
   const allocatedBytes = getHeapStatistics().total_allocated_bytes;
-  return { atMs: performance.now(), cpuMs: (user + system) / 1000, allocatedBytes };
+  return { ...work, atMs: performance.now(), cpuMs: (user + system) / 1000, allocatedBytes };
 }
 
 interface FootprintOptions {
@@ -43,7 +45,7 @@ export function followLoad(node: NodeProcess, options: FootprintOptions): void {
   const { memoryBytes, runtime, log } = options;
   const isSmall = memoryBytes < HEAP_GROWTH_MEMORY_BYTES_MIN;
   if (isSmall) collectNearLimit(memoryBytes, runtime);
-  const meter = new LoadMeter(readUsage());
+  const meter = new LoadMeter(readUsage(node));
   const resize = (load: Load): void => {
     for (const flag of flagsFor(load, isSmall)) setFlagsFromString(flag);
     node.sizeFor?.(load);
@@ -51,7 +53,7 @@ export function followLoad(node: NodeProcess, options: FootprintOptions): void {
   };
   resize(meter.load);
   runtime.every(LOAD_SAMPLE_MS, () => {
-    if (!meter.sample(readUsage())) return;
+    if (!meter.sample(readUsage(node))) return;
     log.info(`sizing memory for a ${meter.load} load`);
     resize(meter.load);
   });

@@ -1,11 +1,13 @@
 /** Decides whether a node's load is light or heavy. Pure. */
+
+import type { Work } from "../metrics/index.ts";
 import type { Load } from "../storage/index.ts";
 
 /** How often `LoadMeter.sample` must be called. */
 export const LOAD_SAMPLE_MS = 1000;
 
 /** What a process has used since it started. */
-export interface Usage {
+export interface Usage extends Readonly<Work> {
   /** The time on the monotonic clock. */
   readonly atMs: number;
   /** The CPU time of all threads. */
@@ -15,10 +17,16 @@ export interface Usage {
 }
 
 /**
- * A load is heavy from either of these rates, per millisecond. Allocation measures requests on any
- * machine, however little CPU the pod gets. CPU time also shows the work of other threads.
+ * A load is heavy from any of these rates per second. The first four don't depend on how much CPU
+ * the pod gets. Allocation shows lists and watches, and CPU time the work of other threads.
  */
-const HEAVY = { allocatedBytes: 16_000, cpuMs: 0.6 } as const;
+const HEAVY = [
+  ["requests", 400],
+  ["entries", 400],
+  ["logBytes", 750_000],
+  ["allocatedBytes", 16_000_000],
+  ["cpuMs", 600],
+] as const;
 /** The share of those rates that counts as heavy. It's lower once more memory makes work cheaper. */
 const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.7 };
 /** The consecutive samples that end a load. One list doesn't grow a node, nor a pause shrink it. */
@@ -43,9 +51,9 @@ export class LoadMeter {
     const last = this.#last;
     this.#last = usage;
     if (usage.atMs - this.#startedAtMs <= START_MS) return false;
-    const share = SHARE_MIN[this.load] * (usage.atMs - last.atMs);
-    const exceeds = (rate: keyof typeof HEAVY) => usage[rate] - last[rate] > share * HEAVY[rate];
-    const sampled = exceeds("allocatedBytes") || exceeds("cpuMs") ? "heavy" : "light";
+    const share = (SHARE_MIN[this.load] * (usage.atMs - last.atMs)) / 1000;
+    const isHeavy = HEAVY.some(([name, rate]) => usage[name] - last[name] > share * rate);
+    const sampled = isHeavy ? "heavy" : "light";
     this.#contrarySamples = sampled === this.load ? 0 : this.#contrarySamples + 1;
     if (this.#contrarySamples < SAMPLES_TO_END[this.load]) return false;
     this.load = sampled;

@@ -138,8 +138,8 @@ test("the metrics of a removed peer disappear", async () => {
 
 test("storage latencies are recorded in their histograms as they are observed", async () => {
   const metrics = createMetrics(makeSources(() => leaderStatus));
-  metrics.observeLogSync(0.003);
-  metrics.observeLogSync(20);
+  metrics.observeLogSync(0.003, 1, 100);
+  metrics.observeLogSync(20, 1, 100);
   metrics.observeApply(0.0002);
   const page = await metrics.render();
   assert.match(page, /kvcluster_log_sync_duration_seconds_bucket\{le="0.005"\} 1\n/);

@@ -57,9 +57,13 @@ export interface MetricsSources {
   readonly backup: () => Snapshot["backup"];
 }
 
+/** The requests that a node has finished, and what it has appended to its log, since its start. */
+export type Work = Record<"requests" | "entries" | "logBytes", number>;
+
 export interface Metrics extends MetricsPage, RequestMetrics {
+  readonly work: Readonly<Work>;
   /** Records the time from submitting a log write until the end of its sync. */
-  observeLogSync(seconds: number): void;
+  observeLogSync(seconds: number, entries: number, bytes: number): void;
   /** Records how long it took to apply a batch of entries to the state. */
   observeApply(seconds: number): void;
   readonly eventLoop: Pick<EventLoopDelay, "sample">;
@@ -214,6 +218,13 @@ function describeNode({
   };
 }
 
+function noteLeader(leaders: LeaderLog, { node }: MetricsSources, nowMs: number): void {
+  const raft = node.replica()?.status().raft;
+  if (raft === undefined) return;
+  const leader = raft.configuration.members.find(({ id }) => id === raft.leader);
+  leaders.tick({ at: nowMs, term: raft.term, leader: leader?.name ?? null });
+}
+
 /** Creates the metrics of a node. They cost little until they are scraped. */
 export function createMetrics(sources: MetricsSources): Metrics {
   const labels = sources.shard < 0 ? {} : { shard: String(sources.shard) };
@@ -229,6 +240,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
   const eventLoop = new EventLoopDelay(registry);
   let underway: Promise<string> | null = null;
   const stats = new MetricHistory();
+  const work = { requests: 0, entries: 0, logBytes: 0 };
   const leaders = new LeaderLog();
 
   async function renderPage(): Promise<string> {
@@ -256,8 +268,16 @@ export function createMetrics(sources: MetricsSources): Metrics {
       });
       return underway;
     },
-    finished: requests.finished,
-    observeLogSync: logSync.observe,
+    work,
+    finished: (request) => {
+      work.requests += 1;
+      requests.finished(request);
+    },
+    observeLogSync: (seconds, entries, bytes) => {
+      work.entries += entries;
+      work.logBytes += bytes;
+      logSync.observe(seconds);
+    },
     observeApply: apply.observe,
     eventLoop,
     keepHistory: (nowMs) => {
@@ -267,10 +287,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
         memoryBytes: memoryBytesNow(),
         diskBytes: diskBytesOf(sources.node),
       }));
-      const raft = sources.node.replica()?.status().raft;
-      if (raft === undefined) return;
-      const leader = raft.configuration.members.find(({ id }) => id === raft.leader);
-      leaders.tick({ at: nowMs, term: raft.term, leader: leader?.name ?? null });
+      noteLeader(leaders, sources, nowMs);
     },
     history: (everyMs, sinceMs) => ({
       ...describeNode(sources),

@@ -65,6 +65,7 @@ export interface NodeProcess {
   readonly httpAddress: string;
   /** Sizes the storage's caches. A node that serves nothing has none. */
   sizeFor?(load: Load): void;
+  readonly work?: Metrics["work"];
   /** Transfers leadership, waits for requests in flight up to the grace period, and syncs. */
   stop(): Promise<void>;
 }
@@ -165,6 +166,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
   return {
     httpAddress: servers.httpAddress,
+    work: made.work,
     sizeFor: (load) => node.sizeFor(load),
     stop: async () => {
       await stopAll({ node, auth, encryption, log, stopSavingLogins }, servers);
@@ -312,7 +314,8 @@ async function openKeys(
 }
 
 function observe(metrics: Metrics | null, timing: StorageTiming): void {
-  if (timing.type === "append") metrics?.observeLogSync(timing.ms / 1000);
+  if (timing.type === "append")
+    metrics?.observeLogSync(timing.ms / 1000, timing.entries, timing.bytes);
   else metrics?.observeApply(timing.ms / 1000);
 }
 
