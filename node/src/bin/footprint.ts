@@ -2,7 +2,7 @@
  * Makes a node's memory follow its load (docs/adr/0022-footprint.md). Under a light load, the
  * heaps and caches stay small. Under a heavy one, they grow to the sizes that are fastest.
  */
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import type { Logger } from "pino";
 import { addon } from "../native/index.ts";
 import type { ServiceRuntime } from "../replica/index.ts";
@@ -16,22 +16,27 @@ const HEAP_GROWTH_MEMORY_BYTES_MIN = 2 ** 30;
 const TRIM_MS = 5000;
 const NO_WORK = { requests: 0, entries: 0, logBytes: 0 };
 
+/** Under a light load, the young generation stops growing from this size of both its halves. */
+const YOUNG_BYTES_MIN = 3 * 2 ** 20;
+
 /** Returns V8's flags for a load. They apply to both threads, and leave the heap limits unchanged. */
-function flagsFor(load: Load, isSmall: boolean): readonly string[] {
-  if (load === "light") {
-    // This one stays on, because it saves full collections under any load.
-    const countsBuffers = "--external-memory-accounted-in-global-limit";
-    return ["--heap-growing-percent=30", "--semi-space-growth-factor=1", countsBuffers];
-  }
+function flagsFor(load: Load, isSmall: boolean): string {
   // V8 sizes a heap by how fast it fills. Ours fills slowly, so Buffers would trigger several full
   // collections a second (nodejs/node#61967).
-  return [`--heap-growing-percent=${isSmall ? 0 : 300}`, "--semi-space-growth-factor=2"];
+  const percent = load === "light" ? 50 : isSmall ? 0 : 300;
+  // In a smaller young generation, pooled Buffers get old, and only a full collection frees them.
+  const young = getHeapSpaceStatistics().find((space) => space.space_name === "new_space");
+  const grows = load === "heavy" || (young?.space_size ?? 0) < YOUNG_BYTES_MIN;
+  return [
+    `--heap-growing-percent=${percent}`,
+    `--semi-space-growth-factor=${grows ? 2 : 1}`,
+    `--external-memory-max-growing-factor=${load === "heavy" && !isSmall ? 4 : 1.3}`,
+  ].join(" ");
 }
 
 function readUsage({ work = NO_WORK }: NodeProcess): Usage {
   const { user, system } = process.cpuUsage();
-  const allocatedBytes = getHeapStatistics().total_allocated_bytes;
-  return { ...work, atMs: performance.now(), cpuMs: (user + system) / 1000, allocatedBytes };
+  return { ...work, atMs: performance.now(), cpuMs: (user + system) / 1000 };
 }
 
 interface FootprintOptions {
@@ -47,13 +52,18 @@ export function followLoad(node: NodeProcess, options: FootprintOptions): void {
   if (isSmall) collectNearLimit(memoryBytes, runtime);
   const meter = new LoadMeter(readUsage(node));
   const resize = (load: Load): void => {
-    for (const flag of flagsFor(load, isSmall)) setFlagsFromString(flag);
     node.sizeFor?.(load);
     if (load === "light") addon.memory?.shrinkHeap();
   };
+  let flags = flagsFor(meter.load, isSmall);
+  setFlagsFromString(`${flags} --external-memory-accounted-in-global-limit`);
   resize(meter.load);
   runtime.every(LOAD_SAMPLE_MS, () => {
-    if (!meter.sample(readUsage(node))) return;
+    const hasChanged = meter.sample(readUsage(node));
+    const before = flags;
+    flags = flagsFor(meter.load, isSmall);
+    if (flags !== before) setFlagsFromString(flags);
+    if (!hasChanged) return;
     log.info(`sizing memory for a ${meter.load} load`);
     resize(meter.load);
   });

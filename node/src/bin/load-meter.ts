@@ -12,20 +12,17 @@ export interface Usage extends Readonly<Work> {
   readonly atMs: number;
   /** The CPU time of all threads. */
   readonly cpuMs: number;
-  /** The bytes that were allocated on the main thread's heap, also those that are freed. */
-  readonly allocatedBytes: number;
 }
 
 /**
- * A load is heavy from any of these rates per second. The first four don't depend on how much CPU
- * the pod gets. Allocation shows lists and watches, and CPU time the work of other threads.
+ * A load is heavy from any of these rates per second. The first three don't depend on how much CPU
+ * the pod gets. CPU time shows the rest, such as lists, watches and reads from the disk.
  */
 const HEAVY = [
   ["requests", 400],
   ["entries", 400],
   ["logBytes", 750_000],
-  ["allocatedBytes", 16_000_000],
-  ["cpuMs", 600],
+  ["cpuMs", 750],
 ] as const;
 /** The share of those rates that counts as heavy. It's lower once more memory makes work cheaper. */
 const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.7 };
