@@ -80,6 +80,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   node: [
     ...below.l2,
     "node/runtime",
+    "node/buffers",
     ...["node/mvcc", "node/storage", "node/transport", "node/crypto", "node/config"],
     ...["node/service", "node/auth", "node/api/http", "node/api/etcd", "node/api/grpc"],
     ...["node/api/rpc", "node/metrics", "node/native", "node/shards", "node/archive"],

@@ -4,11 +4,11 @@
  */
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import type { Logger } from "pino";
+import { borrowedBytes } from "../buffers/index.ts";
 import { addon } from "../native/index.ts";
 import type { ServiceRuntime } from "../replica/index.ts";
 import type { NodeProcess } from "../server/node-process.ts";
-import type { Load } from "../storage/index.ts";
-import { LOAD_SAMPLE_MS, LoadMeter, type Usage } from "./load-meter.ts";
+import { HEAVY, LOAD_SAMPLE_MS, LoadMeter, MANY_WRITES, type Usage } from "./load-meter.ts";
 import { collectNearLimit } from "./memory-pressure.ts";
 
 /** Below this memory limit, saving memory matters more than fewer garbage collections. */
@@ -16,27 +16,35 @@ const HEAP_GROWTH_MEMORY_BYTES_MIN = 2 ** 30;
 const TRIM_MS = 5000;
 const NO_WORK = { requests: 0, entries: 0, logBytes: 0 };
 
-/** Under a light load, the young generation stops growing from this size of both its halves. */
-const YOUNG_BYTES_MIN = 3 * 2 ** 20;
+/**
+ * How far a heap and its Buffers may grow between full collections, and the size from which the
+ * young generation stops growing. V8's own choice would be several collections a second, because our
+ * heap fills slowly, unlike its Buffers (nodejs/node#61967). A percentage of 0 leaves it to V8.
+ */
+const HEAP_SIZES = {
+  light: { percent: 50, bufferFactor: 1.3, youngMiB: 3 },
+  manyWrites: { percent: 150, bufferFactor: 4, youngMiB: 10 },
+  heavy: { percent: 300, bufferFactor: 4, youngMiB: Number.POSITIVE_INFINITY },
+  nearLimit: { percent: 0, bufferFactor: 1.3, youngMiB: Number.POSITIVE_INFINITY },
+} as const;
 
-/** Returns V8's flags for a load. They apply to both threads, and leave the heap limits unchanged. */
-function flagsFor(load: Load, isSmall: boolean): string {
-  // V8 sizes a heap by how fast it fills. Ours fills slowly, so Buffers would trigger several full
-  // collections a second (nodejs/node#61967).
-  const percent = load === "light" ? 50 : isSmall ? 0 : 300;
-  // In a smaller young generation, pooled Buffers get old, and only a full collection frees them.
+type HeapSize = keyof typeof HEAP_SIZES;
+
+/** Returns V8's flags. They apply to both threads, and leave the heap limits unchanged. */
+function flagsFor(size: HeapSize): string {
+  const { percent, bufferFactor, youngMiB } = HEAP_SIZES[size];
   const young = getHeapSpaceStatistics().find((space) => space.space_name === "new_space");
-  const grows = load === "heavy" || (young?.space_size ?? 0) < YOUNG_BYTES_MIN;
   return [
+    "--external-memory-accounted-in-global-limit",
+    `--external-memory-max-growing-factor=${bufferFactor}`,
     `--heap-growing-percent=${percent}`,
-    `--semi-space-growth-factor=${grows ? 2 : 1}`,
-    `--external-memory-max-growing-factor=${load === "heavy" && !isSmall ? 4 : 1.3}`,
+    `--semi-space-growth-factor=${(young?.space_size ?? 0) < youngMiB * 2 ** 20 ? 2 : 1}`,
   ].join(" ");
 }
 
 function readUsage({ work = NO_WORK }: NodeProcess): Usage {
   const { user, system } = process.cpuUsage();
-  return { ...work, atMs: performance.now(), cpuMs: (user + system) / 1000 };
+  return { ...work, borrowedBytes, atMs: performance.now(), cpuMs: (user + system) / 1000 };
 }
 
 interface FootprintOptions {
@@ -50,22 +58,28 @@ export function followLoad(node: NodeProcess, options: FootprintOptions): void {
   const { memoryBytes, runtime, log } = options;
   const isSmall = memoryBytes < HEAP_GROWTH_MEMORY_BYTES_MIN;
   if (isSmall) collectNearLimit(memoryBytes, runtime);
-  const meter = new LoadMeter(readUsage(node));
-  const resize = (load: Load): void => {
-    node.sizeFor?.(load);
-    if (load === "light") addon.memory?.shrinkHeap();
-  };
-  let flags = flagsFor(meter.load, isSmall);
-  setFlagsFromString(`${flags} --external-memory-accounted-in-global-limit`);
-  resize(meter.load);
-  runtime.every(LOAD_SAMPLE_MS, () => {
-    const hasChanged = meter.sample(readUsage(node));
+  const meter = new LoadMeter(readUsage(node), HEAVY);
+  const writes = new LoadMeter(readUsage(node), MANY_WRITES);
+  let flags = "";
+  const sizeHeap = (): void => {
     const before = flags;
-    flags = flagsFor(meter.load, isSmall);
+    if (meter.load === "heavy") flags = flagsFor(isSmall ? "nearLimit" : "heavy");
+    else flags = flagsFor(writes.load === "heavy" ? "manyWrites" : "light");
     if (flags !== before) setFlagsFromString(flags);
-    if (!hasChanged) return;
-    log.info(`sizing memory for a ${meter.load} load`);
-    resize(meter.load);
+  };
+  sizeHeap();
+  node.sizeFor?.(meter.load);
+  addon.memory?.shrinkHeap();
+  runtime.every(LOAD_SAMPLE_MS, () => {
+    const usage = readUsage(node);
+    const changed = [meter, writes].filter((one) => one.sample(usage));
+    sizeHeap();
+    if (changed.includes(meter)) {
+      log.info(`sizing memory for a ${meter.load} load`);
+      node.sizeFor?.(meter.load);
+    }
+    const hasFallen = meter.load === "light" && changed.some(({ load }) => load === "light");
+    if (hasFallen) addon.memory?.shrinkHeap();
   });
   runtime.every(TRIM_MS, () => {
     if (meter.load === "light") addon.memory?.trim();

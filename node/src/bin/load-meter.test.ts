@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LoadMeter } from "./load-meter.ts";
+import { HEAVY, LoadMeter } from "./load-meter.ts";
 
 /** Returns a function that runs a load for some seconds, and returns the meter's verdict. */
 function startMeter() {
-  const usage = { atMs: 0, cpuMs: 0, requests: 0, entries: 0, logBytes: 0 };
-  const meter = new LoadMeter({ ...usage });
+  const usage = { atMs: 0, cpuMs: 0, borrowedBytes: 0, requests: 0, entries: 0, logBytes: 0 };
+  const meter = new LoadMeter({ ...usage }, HEAVY);
   const run = (seconds: number, { requests = 0, cores = 0, entries = 0 }) => {
     for (let second = 0; second < seconds; second += 1) {
       usage.atMs += 1000;
@@ -24,7 +24,7 @@ function startMeter() {
 test("a load is heavy after three busy seconds, and light again after twenty quiet ones", () => {
   const run = startMeter();
   for (const busy of [{ requests: 5000 }, { cores: 1 }, { entries: 500 }]) {
-    assert.deepEqual([run(2, busy), run(1, {}), run(2, busy)], ["light", "light", "light"]);
+    assert.deepEqual([run(2, busy), run(4, {}), run(2, busy)], ["light", "light", "light"]);
     assert.deepEqual([run(1, busy), run(19, {}), run(1, {})], ["heavy", "heavy", "light"]);
   }
 });

@@ -12,21 +12,28 @@ export interface Usage extends Readonly<Work> {
   readonly atMs: number;
   /** The CPU time of all threads. */
   readonly cpuMs: number;
+  /** The size of the buffers for lists and for events with many watches. */
+  readonly borrowedBytes: number;
 }
 
+type Rates = readonly (readonly [keyof Usage, number])[];
+
 /**
- * A load is heavy from any of these rates per second. The first three don't depend on how much CPU
- * the pod gets. CPU time shows the rest, such as lists, watches and reads from the disk.
+ * A load is heavy from any of these rates per second. The first four don't depend on how much CPU
+ * the pod gets. CPU time shows the rest, such as watches and reads from the disk.
  */
-const HEAVY = [
+export const HEAVY: Rates = [
   ["requests", 400],
   ["entries", 400],
   ["logBytes", 750_000],
+  ["borrowedBytes", 8_000_000],
   ["cpuMs", 750],
-] as const;
-/** The share of those rates that counts as heavy. It's lower once more memory makes work cheaper. */
-const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.7 };
-/** The consecutive samples that end a load. One list doesn't grow a node, nor a pause shrink it. */
+];
+/** From this rate, a small heap needs so many full collections that they show in the p99 latency. */
+export const MANY_WRITES: Rates = [["entries", 140]];
+/** The share of those rates that counts as heavy. The gap keeps a load from flapping. */
+const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.8 };
+/** The samples that end a load. One list doesn't grow a node, nor a pause shrink it. */
 const SAMPLES_TO_END: Readonly<Record<Load, number>> = { light: 3, heavy: 20 };
 
 /** Starting takes much CPU time, which says nothing about the load. */
@@ -35,10 +42,12 @@ const START_MS = 3000;
 export class LoadMeter {
   load: Load = "light";
   readonly #startedAtMs: number;
+  readonly #rates: Rates;
   #last: Usage;
   #contrarySamples = 0;
 
-  constructor(usage: Usage) {
+  constructor(usage: Usage, rates: Rates) {
+    this.#rates = rates;
     this.#startedAtMs = usage.atMs;
     this.#last = usage;
   }
@@ -49,9 +58,11 @@ export class LoadMeter {
     this.#last = usage;
     if (usage.atMs - this.#startedAtMs <= START_MS) return false;
     const share = (SHARE_MIN[this.load] * (usage.atMs - last.atMs)) / 1000;
-    const isHeavy = HEAVY.some(([name, rate]) => usage[name] - last[name] > share * rate);
+    const isHeavy = this.#rates.some(([name, rate]) => usage[name] - last[name] > share * rate);
     const sampled = isHeavy ? "heavy" : "light";
-    this.#contrarySamples = sampled === this.load ? 0 : this.#contrarySamples + 1;
+    // Clients rotate between the members, so one quiet second doesn't undo the busy ones.
+    const remaining = this.load === "light" ? Math.max(0, this.#contrarySamples - 0.5) : 0;
+    this.#contrarySamples = sampled === this.load ? remaining : this.#contrarySamples + 1;
     if (this.#contrarySamples < SAMPLES_TO_END[this.load]) return false;
     this.load = sampled;
     this.#contrarySamples = 0;

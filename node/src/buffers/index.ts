@@ -10,7 +10,11 @@ const FREE_MAX = 8;
 const free: WeakRef<ArrayBufferLike>[] = [];
 const lent = new WeakSet<ArrayBufferLike>();
 
+/** The size of all large buffers that were ever borrowed. */
+export let borrowedBytes = 0;
+
 function takeBuffer(bytes: number): ArrayBufferLike {
+  borrowedBytes += bytes;
   for (const [at, reference] of free.entries()) {
     const buffer = reference.deref();
     if (!buffer || buffer.byteLength < bytes || buffer.byteLength > bytes + bytes / 8) continue;
