@@ -34,7 +34,7 @@ jobs:
           - local console etcd
           - security
           - sharding
-          - archive compatibility
+          - archive compatibility costs
           - upgrade
           - s3
           - e2e kubernetes

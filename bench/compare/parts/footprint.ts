@@ -61,7 +61,7 @@ export async function measureFootprint(
   for (const _ of both.kvcluster.pids()) await onBoth({ ...OBJECTS, load: "grpc list" });
   // Both stores' memory rises and falls between garbage collections, so take many samples.
   const series = Object.entries(MEMORY).map(([title, read]) => {
-    const samples = { kvcluster: [] as number[], etcd: both.etcd && ([] as number[]) };
+    const samples: Both<number[]> = { kvcluster: [], etcd: both.etcd && [] };
     return { title, read, samples };
   });
   const sample = (): void => {

@@ -43,7 +43,11 @@ function via(n: number): Client {
 }
 
 /** Bootstraps the first member, and adds the others. */
-export async function form(members: readonly Member[], token: string, wait: typeof advance) {
+export async function form(
+  members: readonly Member[],
+  token: string,
+  wait: typeof advance,
+): Promise<void> {
   clients = members.map((member) => new Client(member, token));
   advance = wait;
   await via(0).http("POST", "/v1/cluster/bootstrap");

@@ -14,7 +14,7 @@ import threads from "node:worker_threads";
 import { Random } from "../../simulation/random.test-kit.ts";
 
 /** The work that was done so far, by the name of its counter. */
-export const tallies = new Map<string, number>();
+export const tallies: Map<string, number> = new Map();
 
 export function tally(name: string, amount = 1): void {
   tallies.set(name, (tallies.get(name) ?? 0) + amount);
