@@ -142,9 +142,10 @@ const floods: Readonly<Record<string, (client: Client, scale: number) => void>> 
     repeat(scale, () => {
       let socket = client.raw();
       // Keep sending requests to overflow the kernel's buffers, and reconnect after a rejection.
-      client.every(100, () => {
+      // Send one at a time: a burst that doesn't fit ends its connection, which frees its memory.
+      client.every(50, () => {
         if (socket.destroyed) socket = client.raw();
-        socket.write(request.repeat(16));
+        socket.write(request);
       });
     });
   },
