@@ -163,7 +163,7 @@ export function changesData(command: Command): boolean {
       return changesData(command.command);
     // A read-only store still applies what was decided before.
     case "shard":
-      return "part" in command.step;
+      return "part" in command.step || command.step.type === "revoke";
     case "setUsers":
       return !command.isResealed;
     case "archive":

@@ -18,6 +18,7 @@ export { creatorOf, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply
 export { excludes, hasRoomForPart, type Locks, locksOf, partBytes } from "./apply/prepared.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax, NO_RANGE_LIMITS } from "./apply/range-budget.ts";
+export { hostsToCheck } from "./apply/revocation.ts";
 export { changesParticipant, isDeposed, withDeletes } from "./apply/sequencer.ts";
 export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";

@@ -861,6 +861,12 @@ export interface Reservation {
   readonly replacesTerm: number;
 }
 
+/** A lease, and the sorted intervals in which its revocation may delete keys. */
+export interface Revocation {
+  readonly lease: bigint;
+  readonly intervals: readonly Interval[];
+}
+
 /** The commands of the sequencer, which only shard 0 applies. */
 export type SequencerStep =
   /** Takes `count` revisions, and results in the last of them. */
@@ -892,6 +898,14 @@ export type SequencerStep =
       /** The write's result, counting only the other shards' deletes. */
       readonly result: CommandResult;
     }
+  /** Revokes a lease for a client that may not write all keys. All of `shards` have locked it. */
+  | ({
+      readonly type: "revoke";
+      readonly snapshot: number;
+      readonly shards: readonly number[];
+      /** The revision of the lease's last attachment that the router has seen, or 0. */
+      readonly attachedAt: number;
+    } & Revocation)
   /** The commit point of a move. `frozenAt` identifies the freeze that the copy has reached. */
   | {
       readonly type: "handover";
@@ -904,6 +918,10 @@ export type SequencerStep =
 export type ParticipantStep =
   /** Checks a part, and locks its keys. `snapshot` is a revision from before the attempt. */
   | ({ readonly type: "prepare"; readonly part: Part } & Omit<PartSummary, "bytes" | "index">)
+  /** Checks a revocation, and keeps new keys off its lease. It's a part without keys. */
+  | ({ readonly type: "lockLease" } & Revocation &
+      HostedLease &
+      Omit<PartSummary, "bytes" | "index">)
   /** Releases a part that its coordinator will never commit. */
   | { readonly type: "abort"; readonly id: number }
   /** Releases the parts with a snapshot below a watermark that shard 0 has recorded. */

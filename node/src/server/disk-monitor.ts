@@ -63,7 +63,7 @@ export function freeBytesFor(command: Command, reserve: number): number {
         return hasPut ? reserve : reserve / DELETE_DIVISOR;
       }
       // A decision needs no free space, because nothing after it could be applied without it.
-      return command.step.type === "purge" ? reserve / DELETE_DIVISOR : 0;
+      return ["purge", "revoke"].includes(command.step.type) ? reserve / DELETE_DIVISOR : 0;
     case "idempotent":
     case "stamped":
       return freeBytesFor(command.command, reserve);

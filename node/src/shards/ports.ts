@@ -123,3 +123,11 @@ export interface ShardsOptions {
   /** Returns the free disk space that a move may fill. */
   freeBytes(): number;
 }
+
+/** The first time limit for blocking writes in a range move, at least half an election timeout. */
+const FREEZE_MS_MAX = 500;
+
+/** Returns how long a move of keys between shards, or a backup, may block writes, in ms. */
+export function freezeMsOf({ electionTimeoutMs }: ShardsOptions): number {
+  return Math.max(FREEZE_MS_MAX, electionTimeoutMs / 2);
+}

@@ -125,6 +125,8 @@ const shardSteps: readonly ShardStep[] = [
     abort: { id: 1 },
     expire: { watermark: 1 },
     absent: { shard: 1 },
+    lockLease: { ...hosted, intervals: [interval], id: 1, snapshot: 2, holdMs: 3 },
+    revoke: { lease, intervals: [interval], snapshot: 1, shards: [2], attachedAt: 3 },
   }),
   { type: "endGuest", ...hosted, why: "revoked" },
   ...(["fill", "drain", "bytes", "requests"] as const).map(

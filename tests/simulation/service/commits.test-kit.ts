@@ -179,6 +179,7 @@ export class Commits implements ModelOracle {
       case "revokeLease":
         return `revoke ${command.lease}`;
       case "shard": {
+        if (command.step.type === "revoke") return `revoke ${command.step.lease}`;
         if (!("part" in command.step)) return undefined;
         const { type, id, part } = command.step;
         const tag = this.#attempts.get(id) ?? tagOfPuts(part.writes.map(({ write }) => write));

@@ -284,6 +284,8 @@ const SCANNING_STEPS: ReadonlySet<string> = new Set([
   "copy",
   "purge",
   "endGuest",
+  "lockLease",
+  "revoke",
   "prepare",
   "commit",
   "finish",

@@ -129,9 +129,9 @@ export function applyGrant(
   return { type: "granted", revision: view.revision, lease };
 }
 
-function hasKeyOutside(
+export function hasKeyOutside(
   view: StateView,
-  { lease, intervals }: Extract<Command, { readonly type: "revokeLease" }>,
+  { lease, intervals }: Omit<Extract<Command, { readonly type: "revokeLease" }>, "type">,
 ): boolean {
   if (intervals === undefined) return false;
   for (const { key } of view.leased(lease)) {

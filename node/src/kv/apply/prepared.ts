@@ -107,19 +107,32 @@ export function hasLockIn(view: StateView, range: Interval): boolean {
 
 type Attaching = Pick<PutOperation, "key" | "lease">;
 
-function putsOf(writes: Writes): readonly Attaching[] {
+export function putsOf(writes: Writes): readonly Attaching[] {
   return writes.flatMap(({ write }) => (write.type === "put" ? write : []));
 }
 
+/** Returns the parts with which revocations have locked a lease. Only they have no keys. */
+export function locksOfLease(view: StateView, lease: bigint): readonly PreparedPart[] {
+  if (!hasParts(view)) return [];
+  return view
+    .parts()
+    .filter(
+      ({ leases, written, read }) =>
+        leases[0]?.lease === lease && written.length + read.length === 0,
+    );
+}
+
 /**
- * Whether puts must wait, because prepared parts may need the rest of a lease's capacity. A key that
- * already has the lease counts too, since another write may detach it before its part is applied.
+ * Whether puts must wait, because a lease is locked, or prepared parts may need the rest of its
+ * capacity. A key that already has the lease counts too, since another write may detach it before its
+ * part is applied.
  */
 export function contendsForLease(view: StateView, puts: readonly Attaching[]): boolean {
   // A part's size is more than the capacity that it needs, which usually spares reading its puts.
   const heldBytesMax = ledgerOf(view.settings).parts.reduce((sum, { bytes }) => sum + bytes, 0);
   let held: ReadonlyMap<bigint, number> | undefined;
   for (const [lease, bytes] of bytesByLease(puts)) {
+    if (locksOfLease(view, lease).length > 0) return true;
     const freeBytes = LEASE_KEY_BYTES_MAX - (view.lease(lease)?.keyBytes ?? 0) - bytes;
     if (freeBytes >= heldBytesMax) continue;
     held ??= bytesByLease(view.parts().flatMap(({ writes }) => putsOf(writes)));

@@ -29,7 +29,8 @@ import {
 } from "../types.ts";
 import { changeLedger, decide } from "./decisions.ts";
 import { applyGuestEnd, applyHosting } from "./lease.ts";
-import { applyFinish, applyPrepare, hasLockIn, releaseParts } from "./prepared.ts";
+import { applyFinish, applyPrepare, hasLockIn, locksOfLease, releaseParts } from "./prepared.ts";
+import { applyLockLease, applyRevoke, unlockLease } from "./revocation.ts";
 import { applyAbsent, applyAttach, applyCommit, applyConfirm, applyReserve } from "./sequencer.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
@@ -79,7 +80,12 @@ export function applyShardStep(view: StateView, sink: EffectSink, step: ShardSte
       return releaseParts(context, ({ snapshot }) => snapshot < step.watermark);
     case "host":
       return applyHosting(context, step.leases);
+    case "lockLease":
+      return applyLockLease(context, step);
+    case "revoke":
+      return applyRevoke(context, step);
     case "endGuest":
+      unlockLease(context, step);
       return applyGuestEnd(context, step);
     default:
       return changeState(context, step);
@@ -250,7 +256,7 @@ function copy(context: Context, { move, steps, batch }: ShardStepOf<"copy">): Ch
       hasKey(incoming.move, toBound(key)) &&
       (version === 0 || isSealedForNow(view.settings, value)),
   );
-  if (!isValid) return null;
+  if (!isValid || changes.some(({ lease }) => locksOfLease(view, lease).length > 0)) return null;
   // Take a revision, because the history files a removed copy under it.
   if (changes.length > 0) advancePast(context, 0);
   let { keys, bytes } = incoming;

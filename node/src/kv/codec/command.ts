@@ -140,10 +140,12 @@ const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent" | "stamped"
   setUsers: 1,
 };
 
+const STEPS_OF_VERSION_2: readonly string[] = ["absent", "lockLease", "revoke"];
+
 /** Returns the feature version that the cluster needs before a command may be proposed. */
 export function neededFeatureVersion(command: Command): number {
   const plain = unstamped(command);
-  if (plain.type === "shard" && plain.step.type === "absent") return 2;
+  if (plain.type === "shard" && STEPS_OF_VERSION_2.includes(plain.step.type)) return 2;
   const { type } = plain.type === "idempotent" ? plain.command : plain;
   return FEATURE_VERSIONS[type];
 }

@@ -123,6 +123,14 @@ export const shardStepFormat: Format<ShardStep> = union({
   abort: { id: u64 },
   expire: { watermark: u64 },
   absent: { shard: u8 },
+  lockLease: { ...hosted, intervals: list(intervalFormat), id: u64, snapshot: u64, holdMs: u32 },
+  revoke: {
+    lease: big64,
+    intervals: list(intervalFormat),
+    snapshot: u64,
+    shards: list(u8),
+    attachedAt: u64,
+  },
 });
 
 export const queuedDecisionFormat: Format<QueuedDecision> = struct({

@@ -47,7 +47,13 @@ export function absentSince({ absences, sharding }: ClusterSettings, shard: numb
  * The steps that a shard other than shard 0 can apply in any order with shard 0's decisions. A
  * `discard` isn't one: it must follow the `adopt` of a move that ended while its target was down.
  */
-const UNORDERED_STEPS: ReadonlySet<string> = new Set(["configure", "begin", "prepare", "abort"]);
+const UNORDERED_STEPS: ReadonlySet<string> = new Set([
+  "configure",
+  "begin",
+  "prepare",
+  "lockLease",
+  "abort",
+]);
 
 /** Whether a shard other than shard 0 applies a command only with a stamp. */
 export function needsStamp(command: Command): boolean {

@@ -9,24 +9,18 @@ import {
 import { sleep } from "../../replica/index.ts";
 import { updateMap } from "../admin.ts";
 import type { ShardsOptions } from "../ports.ts";
+import { freezeMsOf } from "../ports.ts";
 import { prefixesOf } from "../routing/leases.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, CLOCK_MS, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
-/** The first time limit for blocking writes in a range move, at least half an election timeout. */
-const FREEZE_MS_MAX = 500;
 /** How many times a range move may double its time limit for blocking writes, after timeouts. */
 const FREEZE_DOUBLINGS_MAX = 3;
 /** If a range move blocked writes too long, it waits this multiple of that limit to retry. */
 const THAWED_FACTOR = 4;
 /** How long a shard remembers a range that it gave away after that history was compacted. */
 const FORGET_MS = 120_000;
-
-/** Returns how long a move of keys between shards, or a backup, may block writes, in ms. */
-export function freezeMsOf({ electionTimeoutMs }: ShardsOptions): number {
-  return Math.max(FREEZE_MS_MAX, electionTimeoutMs / 2);
-}
 
 /** Moves key ranges between shards. Each method takes one step, and reports if it did anything. */
 export class Mover {

@@ -11,6 +11,7 @@ import {
   findInterval,
   fromBound,
   hasKey,
+  hostsToCheck,
   type Interval,
   type LeaseHost,
   prefixInterval,
@@ -18,7 +19,9 @@ import {
   toBound,
 } from "../../kv/index.ts";
 import type { LeasedKeysRequest } from "../../replica/index.ts";
-import { type Deadline, type LeaseRow, tolerate } from "../../replica/index.ts";
+import { type Deadline, type LeaseRow, ReplicaError, tolerate } from "../../replica/index.ts";
+import type { ShardsOptions } from "../ports.ts";
+import { freezeMsOf } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { stateOf, type Topology } from "./topology.ts";
 
@@ -27,6 +30,11 @@ const PREFIX_LENGTH_MAX = 128;
 /** How long a revocation waits for a host, only to count the keys that it has deleted. */
 const COUNT_MS = 1000;
 const COUNT_BYTES = 1024 * 1024;
+const BACKOFF_MS_MAX = 50;
+/** Each attempt of a revocation locks its lease for longer, in case the network is slow. */
+const HOLD_DOUBLINGS_MAX = 3;
+
+type Revoke = Extract<Command, { readonly type: "revokeLease" }>;
 
 export interface LeasedKey {
   readonly key: Uint8Array;
@@ -45,8 +53,10 @@ export function prefixesOf(keys: readonly LeasedKey[]): ReadonlyMap<bigint, stri
 
 export class ShardedLeases {
   readonly #topology: Topology;
+  readonly #options: ShardsOptions;
 
-  constructor(topology: Topology) {
+  constructor(topology: Topology, options: ShardsOptions) {
+    this.#options = options;
     this.#topology = topology;
   }
 
@@ -110,14 +120,17 @@ export class ShardedLeases {
   }
 
   /** Ends a lease. A host that is down deletes its keys when it's back, at the same revision. */
-  async revoke(
-    command: Extract<Command, { readonly type: "revokeLease" }>,
-    deadline: Deadline,
-  ): Promise<CommandResult> {
+  async revoke(command: Revoke, deadline: Deadline): Promise<CommandResult> {
     const topology = this.#topology;
-    for (;;) {
+    for (let attempt = 0; ; attempt += 1) {
       const [row] = await this.get([command.lease], deadline);
-      const result = await topology.home.call("propose", { command, writer: null }, deadline);
+      const result = await this.#tryRevoke(command, { row, attempt }, deadline);
+      if (result === null) {
+        const why = "other writes or a move kept the lease busy; it wasn't revoked";
+        await deadline.sleep(Math.min(BACKOFF_MS_MAX, 2 ** attempt));
+        if (deadline.hasPassed) throw new ReplicaError("DEADLINE_EXCEEDED", why);
+        continue;
+      }
       if (result.type === "deleted") {
         const patience = deadline.within(COUNT_MS);
         // If the lease was replaced since it was read, the revision may be another client's write.
@@ -131,6 +144,51 @@ export class ShardedLeases {
       if (result.type !== "failed" || result.code !== "WRONG_SHARD") return result;
       await topology.awaitOwner("", deadline);
     }
+  }
+
+  /** Runs one attempt of kv/apply/revocation.ts. Null means that it had a conflict, and no effect. */
+  async #tryRevoke(
+    command: Revoke,
+    { row, attempt }: { readonly row: LeaseRow | undefined; readonly attempt: number },
+    deadline: Deadline,
+  ): Promise<CommandResult | null> {
+    const { home, shards: all, revision: snapshot, isSharded } = this.#topology;
+    const { lease, intervals } = command;
+    const { runtime, driver } = this.#options;
+    const isSupported = isSharded && driver().position().state.settings.featureVersion >= 2;
+    if (intervals === undefined || !isSupported)
+      return await home.call("propose", { command, writer: null }, deadline);
+    const revocation = { lease, intervals, snapshot };
+    const hosts = hostsToCheck(revocation, row?.hosts);
+    // A host that has lost its range may get it back, but a revocation mustn't depend on it.
+    const owners = this.#shardsOf(hosts);
+    const locked = hosts
+      .flatMap(({ shard }) => all[shard] ?? [])
+      .filter((shard) => !shard.isDown || owners.includes(shard));
+    const id = Math.floor(runtime.random() * 2 ** 52);
+    const holdMs = freezeMsOf(this.#options) * 2 ** Math.min(attempt, HOLD_DOUBLINGS_MAX);
+    const lock = { ...revocation, id, holdMs, grantRevision: row?.grantRevision ?? 0 };
+    const votes = await Promise.all(
+      locked.map(async (shard) => {
+        // The shard must have ended an earlier lease with this ID.
+        await shard.sync(deadline);
+        return await shard.step({ type: "lockLease", ...lock }, deadline).catch(tolerate);
+      }),
+    );
+    let result = votes.find((vote) => vote?.type !== "settings");
+    if (result === undefined) {
+      const attachedAt = Math.max(0, ...hosts.map(({ revision }) => revision));
+      const shards = locked.map(({ number }) => number);
+      const step = { type: "revoke", ...revocation, shards, attachedAt } as const;
+      result = await home.call(
+        "propose",
+        { command: { type: "shard", step }, writer: null },
+        deadline,
+      );
+    }
+    if (result !== null && result.type !== "failed") return result;
+    for (const shard of locked) shard.step({ type: "abort", id }).catch(tolerate);
+    return result?.code === "CONFLICT" || result?.code === "LOCKED" ? null : result;
   }
 
   /** Returns the hosts that may still own keys of their lease. */

@@ -31,8 +31,8 @@ import {
   ReplicaError,
   tolerate,
 } from "../../replica/index.ts";
-import { freezeMsOf } from "../moves/mover.ts";
 import type { ShardsOptions } from "../ports.ts";
+import { freezeMsOf } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { type Branch, chooseBranch, type SpanningCommand, split } from "./branch.ts";
 import type { LeasedKey, ShardedLeases } from "./leases.ts";

@@ -5,8 +5,8 @@
  */
 import { isSharded, type ShardState } from "../../kv/index.ts";
 import { codeOf, type Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
-import { freezeMsOf } from "../moves/mover.ts";
 import type { ShardsOptions } from "../ports.ts";
+import { freezeMsOf } from "../ports.ts";
 import { first } from "../routing/reads.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
