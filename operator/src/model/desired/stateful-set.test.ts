@@ -36,7 +36,7 @@ test("an operator upgrade restarts no pods of unchanged clusters", () => {
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "65114f086a09172f", disabled: "7f47ab345585d0fd" }, reported);
+  assert.deepEqual(now, { operator: "218ec9bb18cdaae3", disabled: "a7ca8a5e6f004d14" }, reported);
 });
 
 test("the StatefulSet starts pods in parallel, leaves restarts to the planner and retains claims", () => {
