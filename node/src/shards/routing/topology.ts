@@ -83,11 +83,14 @@ export class Topology {
 
   /**
    * The client for shard 0.
-   * @throws ReplicaError NOT_BOOTSTRAPPED
+   * @throws ReplicaError NOT_BOOTSTRAPPED, STARTING
    */
   get home(): ShardClient {
     const [home] = this.shards;
     if (home !== undefined) return home;
+    // After a crash, the entry with which this shard joined may not be applied yet.
+    if (this.#options.driver().status().isRecovering)
+      throw new ReplicaError("STARTING", "this node is still applying its log");
     throw new ReplicaError(
       "NOT_BOOTSTRAPPED",
       `shard ${this.own.number} hasn't joined a store yet`,
