@@ -93,7 +93,9 @@ export function readAppliedCommands(node: TestNode): readonly object[] {
 
 function leaseEndedBy(command: Command): bigint | null {
   const step = command.type === "shard" ? command.step : command;
-  return step.type === "revokeLease" || step.type === "endGuest" ? step.lease : null;
+  return step.type === "revokeLease" || step.type === "revoke" || step.type === "endGuest"
+    ? step.lease
+    : null;
 }
 
 function unwrap(command: Command): Command {

@@ -903,9 +903,8 @@ export type SequencerStep =
       readonly type: "revoke";
       readonly snapshot: number;
       readonly shards: readonly number[];
-      /** The revision of the lease's last attachment that the router has seen, or 0. */
-      readonly attachedAt: number;
-    } & Revocation)
+    } & Revocation &
+      HostedLease)
   /** The commit point of a move. `frozenAt` identifies the freeze that the copy has reached. */
   | {
       readonly type: "handover";

@@ -126,7 +126,7 @@ const shardSteps: readonly ShardStep[] = [
     expire: { watermark: 1 },
     absent: { shard: 1 },
     lockLease: { ...hosted, intervals: [interval], id: 1, snapshot: 2, holdMs: 3 },
-    revoke: { lease, intervals: [interval], snapshot: 1, shards: [2], attachedAt: 3 },
+    revoke: { lease, intervals: [interval], snapshot: 1, shards: [2], grantRevision: 3 },
   }),
   { type: "endGuest", ...hosted, why: "revoked" },
   ...(["fill", "drain", "bytes", "requests"] as const).map(

@@ -129,9 +129,9 @@ export function applyGrant(
   return { type: "granted", revision: view.revision, lease };
 }
 
-export function hasKeyOutside(
+function hasKeyOutside(
   view: StateView,
-  { lease, intervals }: Omit<Extract<Command, { readonly type: "revokeLease" }>, "type">,
+  { lease, intervals }: Extract<Command, { readonly type: "revokeLease" }>,
 ): boolean {
   if (intervals === undefined) return false;
   for (const { key } of view.leased(lease)) {

@@ -4,11 +4,11 @@
  * so that no foreign key is attached before the commit. The lock is a prepared part, and expires as
  * any other.
  */
-import { covers, findInterval, prefixInterval, toBound } from "../shard/intervals.ts";
+import { covers, findInterval, hasKey, prefixInterval, toBound } from "../shard/intervals.ts";
 import { ledgerOf, participantOf } from "../shard/ledger.ts";
 import type { CommandResult, HostedLease, LeaseHost, Revocation, ShardStep } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
-import { applyLeaseEnd, hasKeyOutside } from "./lease.ts";
+import { applyLeaseEnd, isGranted } from "./lease.ts";
 import { hasRoomForPart, locksOfLease, putsOf, releaseParts } from "./prepared.ts";
 import { failed } from "./state.ts";
 
@@ -25,17 +25,23 @@ export function hostsToCheck(
   return hosts.filter(({ prefix }) => !covers(intervals, prefixInterval(prefix)));
 }
 
-/** Fails with CONDITION_FAILED for a foreign key, and with LOCKED if a prepared part has one. */
+/** Fails with CONDITION_FAILED for a foreign key, and with LOCKED if one may be on its way. */
 export function applyLockLease(to: Applying, step: StepOf<"lockLease">): CommandResult {
   const { view, sink } = to;
   const { id, snapshot, holdMs, lease, grantRevision, intervals } = step;
   const { parts } = ledgerOf(view.settings);
   const locked = { type: "settings", revision: view.revision } as const;
   if (parts.some((one) => one.id === id)) return locked;
-  if (hasKeyOutside(view, step)) return failed(view, "CONDITION_FAILED");
-  const isContended = putsOf(view.parts().flatMap(({ writes }) => writes)).some(
-    (put) => put.lease === lease && findInterval(intervals, toBound(put.key)) === undefined,
-  );
+  const isForeign = (key: Uint8Array) => findInterval(intervals, toBound(key)) === undefined;
+  const puts = putsOf(view.parts().flatMap(({ writes }) => writes));
+  let isContended = puts.some((put) => put.lease === lease && isForeign(put.key));
+  const { owned = [], incoming } = view.settings.sharding ?? {};
+  for (const { key } of view.leased(lease)) {
+    if (!isForeign(key)) continue;
+    if (findInterval(owned, toBound(key))) return failed(view, "CONDITION_FAILED");
+    // A move's copy may be outdated, and its leftovers mean nothing.
+    if (incoming && hasKey(incoming.move, toBound(key))) isContended = true;
+  }
   if (isContended || !hasRoomForPart(parts, LOCK_BYTES)) return failed(view, "LOCKED");
   const leases = [{ lease, grantRevision, deletes: 0, isRequired: true }];
   const noKeys = { writes: [], written: [], read: [], changes: 0, rangeBytes: 0, growth: [] };
@@ -45,12 +51,16 @@ export function applyLockLease(to: Applying, step: StepOf<"lockLease">): Command
   return locked;
 }
 
-/** Fails with CONFLICT if a lock may have expired, or a host has changed since it was checked. */
+/** Fails with CONFLICT unless each host that may have a foreign key still has its lock. */
 export function applyRevoke({ view, sink }: Applying, step: StepOf<"revoke">): CommandResult {
-  const { lease, intervals, snapshot, shards, attachedAt } = step;
-  const isOutdated =
-    shards.some((shard) => snapshot < participantOf(view.settings, shard).watermark) ||
-    hostsToCheck(step, view.lease(lease)?.hosts).some(({ revision }) => revision > attachedAt);
+  const { lease, intervals, snapshot, shards } = step;
+  const isLocked = (shard: number): boolean =>
+    shards.includes(shard) &&
+    isGranted(view, step) &&
+    snapshot >= participantOf(view.settings, shard).watermark;
+  const count = view.settings.sharding?.map.shards.length ?? 0;
+  const hosts = hostsToCheck(step, view.lease(lease)?.hosts);
+  const isOutdated = hosts.some(({ shard }) => shard < count && !isLocked(shard));
   if (isOutdated) return failed(view, "CONFLICT");
   return applyLeaseEnd(view, sink, { type: "revokeLease", lease, intervals });
 }

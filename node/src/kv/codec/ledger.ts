@@ -129,7 +129,7 @@ export const shardStepFormat: Format<ShardStep> = union({
     intervals: list(intervalFormat),
     snapshot: u64,
     shards: list(u8),
-    attachedAt: u64,
+    grantRevision: u64,
   },
 });
 

@@ -3,8 +3,13 @@ import { test } from "node:test";
 import { outcomeOf } from "../../../testing/mvcc/sharded-store.ts";
 import { putIf, putOf } from "../../../testing/shards/commands.ts";
 import { kindOf, MemoryShards } from "../../../testing/shards/memory-shards.ts";
-import { type Command, type CommandResult, prefixInterval } from "../../kv/index.ts";
-import { sleep } from "../../replica/index.ts";
+import {
+  type Command,
+  type CommandResult,
+  neededFeatureVersion,
+  prefixInterval,
+} from "../../kv/index.ts";
+import { ReplicaError, sleep } from "../../replica/index.ts";
 
 test("a revocation doesn't count another client's write if its lease was just replaced", async (t) => {
   const store = await MemoryShards.start();
@@ -90,3 +95,13 @@ test("a revocation waits for a prepared put of a foreign key", async () => {
   const results = await store.run(Promise.all([put, store.write(revocation)]));
   assert.deepEqual(results.map(outcomeOf), ["transaction", "CONDITION_FAILED"]);
 });
+
+for (const shard of [0, 1]) {
+  test(`a revocation succeeds while shard ${shard} hasn't raised its feature version`, async () => {
+    const store = await startWithLease();
+    store.at(shard).onProposal = (proposed) => {
+      if (neededFeatureVersion(proposed) > 1) throw new ReplicaError("UPGRADE_PENDING", "");
+    };
+    assert.equal(outcomeOf(await store.run(store.write(revocation))), "deleted");
+  });
+}

@@ -19,7 +19,13 @@ import {
   toBound,
 } from "../../kv/index.ts";
 import type { LeasedKeysRequest } from "../../replica/index.ts";
-import { type Deadline, type LeaseRow, ReplicaError, tolerate } from "../../replica/index.ts";
+import {
+  codeOf,
+  type Deadline,
+  type LeaseRow,
+  ReplicaError,
+  tolerate,
+} from "../../replica/index.ts";
 import type { ShardsOptions } from "../ports.ts";
 import { freezeMsOf } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
@@ -34,6 +40,11 @@ const BACKOFF_MS_MAX = 50;
 /** Each attempt of a revocation locks its lease for longer, in case the network is slow. */
 const HOLD_DOUBLINGS_MAX = 3;
 
+/** The feature version that introduced locks on leases. */
+const LOCK_VERSION = 2;
+
+/** A lease as a revocation has just read it, and the number of its earlier attempts. */
+type Attempt = { readonly row: LeaseRow | undefined; readonly attempt: number };
 type Revoke = Extract<Command, { readonly type: "revokeLease" }>;
 
 export interface LeasedKey {
@@ -146,49 +157,68 @@ export class ShardedLeases {
     }
   }
 
-  /** Runs one attempt of kv/apply/revocation.ts. Null means that it had a conflict, and no effect. */
+  /** Null means that the attempt had a conflict, and no effect. */
   async #tryRevoke(
     command: Revoke,
-    { row, attempt }: { readonly row: LeaseRow | undefined; readonly attempt: number },
+    attempt: Attempt,
     deadline: Deadline,
   ): Promise<CommandResult | null> {
-    const { home, shards: all, revision: snapshot, isSharded } = this.#topology;
+    const { home, shards, isSharded } = this.#topology;
     const { lease, intervals } = command;
-    const { runtime, driver } = this.#options;
-    const isSupported = isSharded && driver().position().state.settings.featureVersion >= 2;
-    if (intervals === undefined || !isSupported)
-      return await home.call("propose", { command, writer: null }, deadline);
-    const revocation = { lease, intervals, snapshot };
-    const hosts = hostsToCheck(revocation, row?.hosts);
-    // A host that has lost its range may get it back, but a revocation mustn't depend on it.
-    const owners = this.#shardsOf(hosts);
-    const locked = hosts
-      .flatMap(({ shard }) => all[shard] ?? [])
-      .filter((shard) => !shard.isDown || owners.includes(shard));
-    const id = Math.floor(runtime.random() * 2 ** 52);
-    const holdMs = freezeMsOf(this.#options) * 2 ** Math.min(attempt, HOLD_DOUBLINGS_MAX);
-    const lock = { ...revocation, id, holdMs, grantRevision: row?.grantRevision ?? 0 };
-    const votes = await Promise.all(
-      locked.map(async (shard) => {
-        // The shard must have ended an earlier lease with this ID.
-        await shard.sync(deadline);
-        return await shard.step({ type: "lockLease", ...lock }, deadline).catch(tolerate);
-      }),
-    );
-    let result = votes.find((vote) => vote?.type !== "settings");
-    if (result === undefined) {
-      const attachedAt = Math.max(0, ...hosts.map(({ revision }) => revision));
-      const shards = locked.map(({ number }) => number);
-      const step = { type: "revoke", ...revocation, shards, attachedAt } as const;
-      result = await home.call(
-        "propose",
-        { command: { type: "shard", step }, writer: null },
-        deadline,
-      );
+    const own = this.#options.driver().position().state.settings;
+    const versions = [own, ...shards.map(({ report }) => report?.announcement ?? own)];
+    const canLock = isSharded && versions.every((one) => one.featureVersion >= LOCK_VERSION);
+    try {
+      if (intervals && canLock)
+        return await this.#lockAndRevoke({ lease, intervals }, attempt, deadline);
+    } catch (error) {
+      // The shards raise their feature versions one by one.
+      if (codeOf(error) !== "UPGRADE_PENDING") throw error;
     }
-    if (result !== null && result.type !== "failed") return result;
-    for (const shard of locked) shard.step({ type: "abort", id }).catch(tolerate);
-    return result?.code === "CONFLICT" || result?.code === "LOCKED" ? null : result;
+    return await home.call("propose", { command, writer: null }, deadline);
+  }
+
+  /** Runs both phases of kv/apply/revocation.ts. */
+  async #lockAndRevoke(
+    revocation: Required<Omit<Revoke, "type">>,
+    { row, attempt }: Attempt,
+    deadline: Deadline,
+  ): Promise<CommandResult | null> {
+    const topology = this.#topology;
+    const hosts = hostsToCheck(revocation, row?.hosts).flatMap(
+      ({ shard }) => topology.shards[shard] ?? [],
+    );
+    // Each host must have ended an earlier lease with this ID.
+    await Promise.all(hosts.map((shard) => shard.sync(deadline)));
+    const id = Math.floor(this.#options.runtime.random() * 2 ** 52);
+    const holdMs = freezeMsOf(this.#options) * 2 ** Math.min(attempt, HOLD_DOUBLINGS_MAX);
+    const fields = {
+      ...revocation,
+      snapshot: topology.revision,
+      grantRevision: row?.grantRevision ?? 0,
+    };
+    const lock = (shard: ShardClient) =>
+      shard.step({ type: "lockLease", ...fields, id, holdMs }, deadline).catch((error) => {
+        if (codeOf(error) === "OUTCOME_UNKNOWN") return null;
+        throw error;
+      });
+    let mayHaveCommitted = false;
+    try {
+      const votes = await Promise.all(hosts.map(lock));
+      if (votes.some((vote) => vote?.type !== "settings"))
+        return votes.find((vote) => vote?.type === "failed" && vote.code !== "LOCKED") ?? null;
+      const shards = hosts.map(({ number }) => number);
+      const result = await topology.home.step({ type: "revoke", ...fields, shards }, deadline);
+      mayHaveCommitted = result.type !== "failed";
+      return result.type === "failed" && result.code === "CONFLICT" ? null : result;
+    } catch (error) {
+      mayHaveCommitted = codeOf(error) === "OUTCOME_UNKNOWN";
+      throw error;
+    } finally {
+      // After a commit, a lock must hold until its shard has applied the end of the lease.
+      if (!mayHaveCommitted)
+        for (const shard of hosts) shard.step({ type: "abort", id }).catch(tolerate);
+    }
   }
 
   /** Returns the hosts that may still own keys of their lease. */
