@@ -41,6 +41,8 @@ test("make has built the native add-on, so the other tests use it", () => {
 
 test("every function of the native add-on rejects arguments of the wrong type", () => {
   for (const [name, call] of Object.entries(addon.cipher ?? assert.fail(addon.problem))) {
+    const hasNoParameters = name === "shrinkHeap" || name === "trim";
+    if (hasNoParameters) continue;
     for (const wrong of [undefined, null, "text", {}, 1, -1n]) {
       assert.throws(() => call(wrong, wrong, wrong, wrong), Error, name);
     }
