@@ -79,7 +79,7 @@ func overGRPC(load, value string) operation {
 	case "fill-batches":
 		return fillBatches(client, value)
 	case "delete":
-		return func(int) { must(client.Delete(ctx, prefix(), etcd.WithPrefix())) }
+		return func(int) { deletePrefix(client) }
 	case "put":
 		return func(int) { must(client.Put(ctx, anyKey(), value)) }
 	case "get":
@@ -264,4 +264,17 @@ func main() {
 		"p99":                 latencies[len(latencies)*99/100],
 		"generatorCpuSeconds": time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds(),
 	}))
+}
+
+// deletePrefix deletes all keys. etcd gives up on a request after 7 s, but still applies it. Then
+// the delete ends with the first linearizable read that succeeds.
+func deletePrefix(client *etcd.Client) {
+	_, err := client.Delete(ctx, prefix(), etcd.WithPrefix())
+	for err != nil && err.Error() == "etcdserver: request timed out" {
+		var read *etcd.GetResponse
+		if read, err = client.Get(ctx, key(0)); err == nil && read.Count > 0 {
+			err = fmt.Errorf("the delete timed out, and wasn't applied")
+		}
+	}
+	check(err)
 }
