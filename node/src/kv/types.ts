@@ -108,7 +108,7 @@ export interface StoredLease extends Lease {
    * later, so it tells them from those of an earlier lease with this ID. If absent, it's 0.
    */
   readonly grantRevision?: number;
-  /** On shard 0: the other shards that may have keys of the lease. */
+  /** The other shards that may have keys of shard 0's lease. A guest has only its own entry. */
   readonly hosts?: readonly LeaseHost[];
 }
 
@@ -829,6 +829,8 @@ export type Decision =
   | { readonly type: "finish"; readonly id: number; readonly result: CommandResult }
   /** Creates copies of leases, so that this shard's keys can be attached to them. */
   | { readonly type: "host"; readonly leases: readonly HostedLease[] }
+  /** Replaces `host` from shard 0's feature version 2 on, which all shards' members then support. */
+  | { readonly type: "hostPrefixes"; readonly leases: readonly (HostedLease & LeaseHost)[] }
   /** Deletes this shard's keys of a lease that has ended. */
   | ({ readonly type: "endGuest"; readonly why: LeaseEnd } & HostedLease)
   /** On the source of a move: gives up the range. */

@@ -127,6 +127,7 @@ const shardSteps: readonly ShardStep[] = [
     absent: { shard: 1 },
     lockLease: { ...hosted, intervals: [interval], id: 1, snapshot: 2, holdMs: 3 },
     revoke: { lease, intervals: [interval], snapshot: 1, shards: [2], grantRevision: 3 },
+    hostPrefixes: { leases: [{ ...hosted, shard: 1, prefix: "p", revision }] },
   }),
   { type: "endGuest", ...hosted, why: "revoked" },
   ...(["fill", "drain", "bytes", "requests"] as const).map(

@@ -15,6 +15,7 @@ import type {
   Decision,
   HostedLease,
   LeaseEnd,
+  LeaseHost,
   LeaseRef,
   PutOperation,
   RecordMetadata,
@@ -30,6 +31,9 @@ import { type EffectSink, failed, type LeaseView, nextRevision, type StateView }
  * rejected, so this must fit on the smallest node.
  */
 export const LEASE_KEY_BYTES_MAX: number = 16 * 1024 * 1024;
+
+/** A guest has no timer, unlike any lease that was granted. */
+const GUEST_TTL_MS = 0;
 
 /** Returns the lease that a key has after a put. */
 export function leaseAfter(
@@ -55,6 +59,9 @@ export function leaseRejection(
     const stored = view.lease(lease);
     if (stored === undefined) return "LEASE_NOT_FOUND";
     if (view.get(key)?.lease === lease) continue;
+    // Shard 0 has recorded this key for an earlier lease with the same ID, which has ended since.
+    const prefix = stored.ttlMs === GUEST_TTL_MS ? stored.hosts?.[0]?.prefix : undefined;
+    if (prefix !== undefined && !toBound(key).startsWith(prefix)) return "LEASE_NOT_FOUND";
     const bytes = (taken.get(lease) ?? stored.keyBytes) + deletionBytesMax(key);
     if (bytes > LEASE_KEY_BYTES_MAX) return "LEASE_FULL";
     taken.set(lease, bytes);
@@ -206,15 +213,19 @@ export function isGranted(view: StateView, { lease, grantRevision }: HostedLease
 
 /**
  * Creates guests: copies of leases of shard 0, to which this shard's keys are attached. A guest has
- * no timer. It ends by a decision of shard 0.
+ * no timer. It ends by a decision of shard 0, and accepts only keys with the prefix recorded there.
  */
 export function applyHosting(
   { view, sink }: Applying,
-  leases: readonly HostedLease[],
+  leases: readonly (HostedLease | (HostedLease & LeaseHost))[],
 ): CommandResult {
-  for (const { lease, grantRevision } of leases.filter((one) => !isGranted(view, one))) {
-    const guest = { ttlMs: 0, owner: "", grantedAt: view.index, idleSinceMs: null };
-    sink.grantLease(lease, { ...guest, grantRevision });
+  for (const one of leases) {
+    const { lease, grantRevision, ...host } = one;
+    const guest = { ttlMs: GUEST_TTL_MS, owner: "", grantedAt: view.index, idleSinceMs: null };
+    if (!isGranted(view, one)) sink.grantLease(lease, { ...guest, grantRevision });
+    if ("prefix" in host) sink.markLease(lease, { hosts: [host] });
+    // A shard 0 that was rebuilt may be back at feature version 1.
+    else if (view.lease(lease)?.hosts) sink.markLease(lease, { hosts: [] });
   }
   return { type: "settings", revision: view.revision };
 }

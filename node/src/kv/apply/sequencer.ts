@@ -4,7 +4,14 @@
  */
 import { commonPrefix } from "../shard/intervals.ts";
 import { absentSince, appliedBy, participantOf } from "../shard/ledger.ts";
-import type { Absence, Decision, HostedLease, Reservation, SequencerStep } from "../types.ts";
+import type {
+  Absence,
+  Decision,
+  HostedLease,
+  LeaseHost,
+  Reservation,
+  SequencerStep,
+} from "../types.ts";
 import { type ClusterSettings, type CommandResult, type Revision, toRevision } from "../types.ts";
 import { type Applying, changeParticipants, decide } from "./decisions.ts";
 import { isGranted } from "./lease.ts";
@@ -84,7 +91,7 @@ export function applyAttach(
 ): CommandResult {
   const { view, sink } = to;
   const revision = nextRevision(view);
-  const hosted: HostedLease[] = [];
+  const hosted: (HostedLease & LeaseHost)[] = [];
   for (const { lease, prefix } of leases) {
     const stored = view.lease(lease);
     if (stored === undefined) continue;
@@ -92,9 +99,16 @@ export function applyAttach(
     const known = hosts.find((one) => one.shard === shard);
     const host = { shard, prefix: commonPrefix(prefix, known?.prefix ?? prefix), revision };
     sink.markLease(lease, { hosts: [...hosts.filter((one) => one !== known), host] });
-    hosted.push({ lease, grantRevision });
+    hosted.push({ lease, grantRevision, ...host });
   }
-  if (hosted.length > 0) decide(to, new Map([[shard, { type: "host", leases: hosted }]]));
+  const decision: Decision =
+    view.settings.featureVersion > 1
+      ? { type: "hostPrefixes", leases: hosted }
+      : {
+          type: "host",
+          leases: hosted.map(({ lease, grantRevision }) => ({ lease, grantRevision })),
+        };
+  if (hosted.length > 0) decide(to, new Map([[shard, decision]]));
   return { type: "settings", revision: view.revision };
 }
 

@@ -79,6 +79,7 @@ export function applyShardStep(view: StateView, sink: EffectSink, step: ShardSte
     case "expire":
       return releaseParts(context, ({ snapshot }) => snapshot < step.watermark);
     case "host":
+    case "hostPrefixes":
       return applyHosting(context, step.leases);
     case "lockLease":
       return applyLockLease(context, step);

@@ -120,5 +120,5 @@ export function nextRevision(view: StateView): Revision {
 /** The lookups that are needed to check whether a put may attach its key to a lease. */
 export interface LeaseView {
   get(key: Uint8Array): RecordMetadata | undefined;
-  lease(id: bigint): { readonly keyBytes: number } | undefined;
+  lease(id: bigint): (Partial<StoredLease> & { readonly keyBytes: number }) | undefined;
 }

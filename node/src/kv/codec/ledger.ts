@@ -52,6 +52,8 @@ const signed = convert<number, bigint>(
 );
 const growth = list(struct<Growth>({ prefix: bytes, keys: signed, bytes: signed }));
 const hosted = { lease: big64, grantRevision: u64 };
+const host = { shard: u8, prefix: text, revision: u64 };
+const hostPrefixes = { leases: list(struct<HostedLease & LeaseHost>({ ...hosted, ...host })) };
 const leaseUses = list(struct<LeaseUse>({ ...hosted, deletes: u32, isRequired: flag }));
 const deletion = { range: spanFormat };
 const mark = or(markFormat, undefined);
@@ -69,9 +71,7 @@ const reservation = {
 export const stampFormat: Format<Stamp> = struct({ term: u64, revision: u64, after: u64 });
 export const voteFormat: Format<Vote> = struct(vote);
 export const reservationFormat: Format<Reservation> = struct(reservation);
-export const leaseHostsFormat: Format<readonly LeaseHost[]> = list(
-  struct<LeaseHost>({ shard: u8, prefix: text, revision: u64 }),
-);
+export const leaseHostsFormat: Format<readonly LeaseHost[]> = list(struct<LeaseHost>(host));
 
 export const ledgerFormat: Format<Ledger> = struct({
   participants: list(struct<Participant>({ term: u64, watermark: u64, latest: u64, progress })),
@@ -131,12 +131,13 @@ export const shardStepFormat: Format<ShardStep> = union({
     shards: list(u8),
     grantRevision: u64,
   },
+  hostPrefixes,
 });
 
 export const queuedDecisionFormat: Format<QueuedDecision> = struct({
   revision: u64,
   after: u64,
-  decision: union<Decision>(decisions),
+  decision: union<Decision>({ ...decisions, hostPrefixes }),
 });
 
 type Written = OrderedWrite<PutOperation>;

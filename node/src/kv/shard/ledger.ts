@@ -76,6 +76,7 @@ export function needsStamp(command: Command): boolean {
 const DECISIONS: Readonly<Record<Decision["type"], true>> = {
   finish: true,
   host: true,
+  hostPrefixes: true,
   endGuest: true,
   release: true,
   adopt: true,

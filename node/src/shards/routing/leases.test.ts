@@ -105,3 +105,22 @@ for (const shard of [0, 1]) {
     assert.equal(outcomeOf(await store.run(store.write(revocation))), "deleted");
   });
 }
+
+for (const keys of [["1/blue"], ["1/blue", "0/a"]]) {
+  test(`a delayed put of ${keys} isn't attached to a new lease with its ID unnoticed`, async (t) => {
+    const store = await startWithLease();
+    const { leases } = store.at(0).shards;
+    const replaceAfterAttach: typeof leases.attach = async (...request) => {
+      const revision = await leases.attach(...request);
+      await store.write(revocation);
+      await store.write({ type: "grantLease", lease: 7n, ttlMs: 60_000, owner: "", leasesMax: 9 });
+      await store.write(attach("1/red/a"));
+      return revision;
+    };
+    t.mock.method(leases, "attach", replaceAfterAttach, { times: 1 });
+    const put = outcomeOf(await store.run(store.write(attach(...keys))));
+    // A write that spans shards starts over, and shard 0 then knows of its key.
+    const expected = put === "LEASE_NOT_FOUND" ? "deleted" : "CONDITION_FAILED";
+    assert.equal(outcomeOf(await store.run(store.write(revocation))), expected);
+  });
+}
