@@ -5,8 +5,7 @@
 import type { JsonSchema } from "@kvcluster/protocol";
 import { LRUCache } from "lru-cache";
 import Type from "typebox";
-import type { Config } from "../../config/index.ts";
-import { portOf } from "../../config/index.ts";
+import { type Config, portOf } from "../../config/index.ts";
 import type { Member, NodeId } from "../../raft/index.ts";
 import type { Runtime } from "../../replica/index.ts";
 import type { Context } from "../context.ts";

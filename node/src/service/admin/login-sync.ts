@@ -5,8 +5,7 @@
  */
 import type { JsonSchema } from "@kvcluster/protocol";
 import Type from "typebox";
-import type { NodeService, Runtime } from "../../replica/index.ts";
-import { Deadline } from "../../replica/index.ts";
+import { Deadline, type NodeService, type Runtime } from "../../replica/index.ts";
 import type { Renewal, RenewalPage } from "../../shards/index.ts";
 import type { ShardAccess } from "../gate.ts";
 import type { MemberQueries, Query } from "./member-queries.ts";

@@ -4,8 +4,7 @@
  * member has come with a re-encryption or a compaction. Unlike etcd's, it omits older versions.
  */
 import { createHash } from "node:crypto";
-import type { Revision } from "../../kv/index.ts";
-import { nextKey } from "../../kv/index.ts";
+import { nextKey, type Revision } from "../../kv/index.ts";
 import { throwIfCanceled } from "../context.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";

@@ -13,8 +13,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
-import type { Runtime } from "../../replica/index.ts";
-import { Cancellation, Deadline } from "../../replica/index.ts";
+import { Cancellation, Deadline, type Runtime } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import { type Audit, type Peer, recordRejection } from "../audit.ts";
 import type { Authorizer, ClientCertificate, Identity, Permission } from "../authorization.ts";

@@ -12,8 +12,7 @@ import {
   MEASURED_TENANTS_MAX,
 } from "@kvcluster/protocol";
 import { fairShare } from "../../kv/index.ts";
-import type { Cancellation, Runtime } from "../../replica/index.ts";
-import { nextTurn, sleep } from "../../replica/index.ts";
+import { type Cancellation, nextTurn, type Runtime, sleep } from "../../replica/index.ts";
 import { ApiError, type ApiErrorExtras, isUnknown } from "../api-error.ts";
 import type { Authorizer, Identity } from "../authorization.ts";
 import { clientKey } from "../context.ts";

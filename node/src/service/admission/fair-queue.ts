@@ -12,8 +12,7 @@
  * docs/adr/0017-admission.md explains the rules.
  */
 
-import type { ServiceRuntime } from "../../replica/index.ts";
-import { Cancellation, nextTurn } from "../../replica/index.ts";
+import { Cancellation, nextTurn, type ServiceRuntime } from "../../replica/index.ts";
 import { addWait, Rate } from "../limits/rate.ts";
 
 /** A client counts as active for this long after its last message. */

@@ -22,8 +22,7 @@ import {
 import { codeOf } from "../../replica/index.ts";
 import { ApiError, isUnknown } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import type { IdempotentRequest } from "../context.ts";
-import { clientKey } from "../context.ts";
+import { clientKey, type IdempotentRequest } from "../context.ts";
 import { Limiter } from "../limits/limiter.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { ClientPort } from "../replica/client-port.ts";
@@ -134,9 +133,7 @@ export class Proposer {
         hold = await this.#options.quotas.hold(port, command);
       } catch (error) {
         if (codeOf(error) !== "QUOTA_EXCEEDED") throw error;
-        const result = await this.reject(port, "QUOTA_EXCEEDED");
-        if (result === null) throw error;
-        return { result, isRepeated: true };
+        return await this.reject(port, "QUOTA_EXCEEDED", error);
       }
       const { growthMax, release } = hold;
       const limited = growthMax === undefined ? command : { ...command, growthMax };
@@ -198,14 +195,15 @@ export class Proposer {
 
   /**
    * Records that this node rejected a request before proposing it, so that no later attempt can
-   * take effect. It does nothing without an idempotency key.
-   * @returns the result of an earlier attempt; null if there was none
-   * @throws ApiError IDEMPOTENCY_KEY_REUSED, or ReplicaError
+   * take effect. It records nothing without an idempotency key.
+   * @returns the result of an earlier attempt
+   * @throws `error` if there was none, ApiError IDEMPOTENCY_KEY_REUSED, or ReplicaError
    */
-  async reject(port: ClientPort, code: CommandFailure): Promise<CommandResult | null> {
-    if (port.context.idempotency === undefined) return null;
-    const { result, isRepeated } = await this.propose(port, { type: "reject", code });
-    return isRepeated ? result : null;
+  async reject(port: ClientPort, code: CommandFailure, error: unknown): Promise<Proposed> {
+    const earlier =
+      port.context.idempotency && (await this.propose(port, { type: "reject", code }));
+    if (!earlier?.isRepeated) throw error;
+    return earlier;
   }
 
   /** Returns a retry's stored result. Null if the encryption key that verifies it was deleted. */

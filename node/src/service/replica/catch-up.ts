@@ -40,18 +40,15 @@ export async function catchUpForBackup(
     const { raft, state } = replica.status();
     return raft.lastIndex - state.appliedIndex;
   };
-  if (stale?.maxAgeMs === null && unapplied() > 0) {
-    try {
-      await replica.readBarrier(deadline);
-    } catch (cause) {
-      if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
-      const detail =
-        `a backup would lack ${unapplied()} entries of this node's log, which may be ` +
-        "acknowledged writes, and which it can't apply without a leader. If the quorum is lost " +
-        "permanently, stop this node and run `kv snapshot salvage DATA_DIR FILE`, or on " +
-        "Kubernetes run `kubectl kv recover NAME`";
-      if (unapplied() > 0) throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
-    }
+  const isIncomplete = stale?.maxAgeMs === null && unapplied() > 0;
+  const cause = isIncomplete ? await tryBarrier(replica, deadline) : null;
+  if (cause !== null && unapplied() > 0) {
+    const detail =
+      `a backup would lack ${unapplied()} entries of this node's log, which may be ` +
+      "acknowledged writes, and which it can't apply without a leader. If the quorum is lost " +
+      "permanently, stop this node and run `kv snapshot salvage DATA_DIR FILE`, or on " +
+      "Kubernetes run `kubectl kv recover NAME`";
+    throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
   }
   return await catchUp(replica, { revision: null, stale }, deadline);
 }
@@ -67,32 +64,26 @@ async function boundAge(
     before === null
       ? maxAgeMs === null && !replica.status().isRecovering
       : maxAgeMs === null || before <= maxAgeMs;
-  if (!isMet) await refresh(replica, maxAgeMs, deadline);
+  const cause = isMet ? null : await tryBarrier(replica, deadline);
   const ageMs = replica.stalenessMs();
-  return ageMs === null ? "unknown" : Math.ceil(ageMs);
+  if (cause === null) return ageMs === null ? "unknown" : Math.ceil(ageMs);
+  const age = ageMs === null ? "unknown" : `${Math.ceil(ageMs)} ms`;
+  const problem =
+    maxAgeMs === null
+      ? "this node has restarted, and its data may be older than what it served before"
+      : `age ${age}, limit ${maxAgeMs} ms`;
+  const detail = `${problem}; not refreshed: ${cause.message}`;
+  throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
 }
 
-async function refresh(
-  replica: Driver,
-  maxAgeMs: number | null,
-  deadline: Deadline,
-): Promise<void> {
+/** Passes a read barrier. Returns its error if the cluster is leaderless, overloaded or slow. */
+async function tryBarrier(replica: Driver, deadline: Deadline): Promise<ReplicaError | null> {
   try {
     await replica.readBarrier(deadline);
-  } catch (cause) {
-    if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
-    const ageMs = replica.stalenessMs();
-    const age = ageMs === null ? "unknown" : `${Math.ceil(ageMs)} ms`;
-    const problem =
-      maxAgeMs === null
-        ? "this node has restarted, and its data may be older than what it served before"
-        : `age ${age}, limit ${maxAgeMs} ms`;
-    const detail = `${problem}; not refreshed: ${cause.message}`;
-    throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
+    return null;
+  } catch (error) {
+    const temporary = ["NO_LEADER", "OVERLOADED", "DEADLINE_EXCEEDED"];
+    if (error instanceof ReplicaError && temporary.includes(error.code)) return error;
+    throw error;
   }
-}
-
-/** Reports whether a read failed because the cluster is leaderless, overloaded or slow. */
-function isTemporary({ code }: ReplicaError): boolean {
-  return code === "NO_LEADER" || code === "OVERLOADED" || code === "DEADLINE_EXCEEDED";
 }

@@ -10,8 +10,7 @@ import {
 } from "../../kv/index.ts";
 import type { AppliedChanges, GetResult, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { KeyOfRange } from "../kv/read-view.ts";
-import { toRow } from "../kv/read-view.ts";
+import { type KeyOfRange, toRow } from "../kv/read-view.ts";
 import type { Sealer } from "../sealer.ts";
 
 export interface ChangeOptions {

@@ -4,8 +4,7 @@
  * of its watches. What doesn't fit in the memory budget is still read while it's sent.
  */
 import { toRevision } from "../../kv/index.ts";
-import type { Runtime } from "../../replica/index.ts";
-import { ReplicaError, sleep } from "../../replica/index.ts";
+import { ReplicaError, type Runtime, sleep } from "../../replica/index.ts";
 import type { MemoryClient } from "../limits/memory-budget.ts";
 import type { Change } from "./changes.ts";
 import type { Preloaded, WatchPage } from "./cursor.ts";

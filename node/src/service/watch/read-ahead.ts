@@ -5,8 +5,7 @@
 import { LRUCache } from "lru-cache";
 import { type Revision, toRevision } from "../../kv/index.ts";
 import type { Deadline, GetResult } from "../../replica/index.ts";
-import type { Shards } from "../../shards/index.ts";
-import { READ_MS } from "../../shards/index.ts";
+import { READ_MS, type Shards } from "../../shards/index.ts";
 import { type Change, toOrder } from "./changes.ts";
 import { DeletedRecords } from "./deleted-records.ts";
 

@@ -5,8 +5,7 @@
  * resume after their last event. Events that were only read ahead are dropped before that.
  */
 
-import type { Runtime } from "../../replica/index.ts";
-import { sleep } from "../../replica/index.ts";
+import { type Runtime, sleep } from "../../replica/index.ts";
 import type { MemoryBudget, MemoryClient } from "../limits/memory-budget.ts";
 
 /** A client gets this long to read a large watch event before it may be disconnected. */
