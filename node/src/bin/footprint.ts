@@ -78,7 +78,7 @@ export function followLoad(node: NodeProcess, options: FootprintOptions): void {
       log.info(`sizing memory for a ${meter.load} load`);
       node.sizeFor?.(meter.load);
     }
-    const hasFallen = meter.load === "light" && changed.some(({ load }) => load === "light");
+    const hasFallen = changed.length > 0 && meter.load === "light" && writes.load === "light";
     if (hasFallen) addon.memory?.shrinkHeap();
   });
   runtime.every(TRIM_MS, () => {

@@ -16,25 +16,36 @@ export interface Usage extends Readonly<Work> {
   readonly borrowedBytes: number;
 }
 
-type Rates = readonly (readonly [keyof Usage, number])[];
+interface Threshold {
+  readonly rates: readonly (readonly [keyof Usage, number])[];
+  /** The samples that end each load. One list doesn't grow a node, nor a pause shrink it. */
+  readonly samplesToEnd: Readonly<Record<Load, number>>;
+}
 
 /**
  * A load is heavy from any of these rates per second. The first four don't depend on how much CPU
  * the pod gets. CPU time shows the rest, such as watches and reads from the disk.
  */
-export const HEAVY: Rates = [
-  ["requests", 400],
-  ["entries", 400],
-  ["logBytes", 750_000],
-  ["borrowedBytes", 8_000_000],
-  ["cpuMs", 750],
-];
-/** From this rate, a small heap needs so many full collections that they show in the p99 latency. */
-export const MANY_WRITES: Rates = [["entries", 140]];
+export const HEAVY: Threshold = {
+  rates: [
+    ["requests", 400],
+    ["entries", 400],
+    ["logBytes", 750_000],
+    ["borrowedBytes", 8_000_000],
+    ["cpuMs", 750],
+  ],
+  samplesToEnd: { light: 3, heavy: 20 },
+};
+/**
+ * From this rate, a small heap needs so many full collections that they show in the p99 latency. It
+ * outlasts longer pauses, because V8 discards the write path's optimized code when the heap shrinks.
+ */
+export const MANY_WRITES: Threshold = {
+  rates: [["entries", 140]],
+  samplesToEnd: { light: 3, heavy: 40 },
+};
 /** The share of those rates that counts as heavy. The gap keeps a load from flapping. */
 const SHARE_MIN: Readonly<Record<Load, number>> = { light: 1, heavy: 0.8 };
-/** The samples that end a load. One list doesn't grow a node, nor a pause shrink it. */
-const SAMPLES_TO_END: Readonly<Record<Load, number>> = { light: 3, heavy: 20 };
 
 /** Starting takes much CPU time, which says nothing about the load. */
 const START_MS = 3000;
@@ -42,12 +53,12 @@ const START_MS = 3000;
 export class LoadMeter {
   load: Load = "light";
   readonly #startedAtMs: number;
-  readonly #rates: Rates;
+  readonly #threshold: Threshold;
   #last: Usage;
   #contrarySamples = 0;
 
-  constructor(usage: Usage, rates: Rates) {
-    this.#rates = rates;
+  constructor(usage: Usage, threshold: Threshold) {
+    this.#threshold = threshold;
     this.#startedAtMs = usage.atMs;
     this.#last = usage;
   }
@@ -58,12 +69,13 @@ export class LoadMeter {
     this.#last = usage;
     if (usage.atMs - this.#startedAtMs <= START_MS) return false;
     const share = (SHARE_MIN[this.load] * (usage.atMs - last.atMs)) / 1000;
-    const isHeavy = this.#rates.some(([name, rate]) => usage[name] - last[name] > share * rate);
+    const { rates, samplesToEnd } = this.#threshold;
+    const isHeavy = rates.some(([name, rate]) => usage[name] - last[name] > share * rate);
     const sampled = isHeavy ? "heavy" : "light";
     // Clients rotate between the members, so one quiet second doesn't undo the busy ones.
     const remaining = this.load === "light" ? Math.max(0, this.#contrarySamples - 0.5) : 0;
     this.#contrarySamples = sampled === this.load ? remaining : this.#contrarySamples + 1;
-    if (this.#contrarySamples < SAMPLES_TO_END[this.load]) return false;
+    if (this.#contrarySamples < samplesToEnd[this.load]) return false;
     this.load = sampled;
     this.#contrarySamples = 0;
     return true;
