@@ -253,13 +253,17 @@ func main() {
 	if order.WarmUpSeconds > 0 {
 		unmeasured = len(repeat(run, order.WarmUpSeconds))
 	}
+	// Leave out the load's setup: opening 1,000 watches costs more than a round of their events.
+	before := cpuMicros()
 	start := time.Now()
 	latencies := repeat(run, order.Seconds)
+	elapsed := time.Since(start)
 	var used syscall.Rusage
 	check(syscall.Getrusage(syscall.RUSAGE_SELF, &used))
 	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"operations":          unmeasured + len(latencies),
-		"perSecond":           float64(len(latencies)) / time.Since(start).Seconds(),
+		"perSecond":           float64(len(latencies)) / elapsed.Seconds(),
+		"cpuMicros":           (cpuMicros() - before) / float64(len(latencies)),
 		"p50":                 latencies[len(latencies)/2],
 		"p99":                 latencies[len(latencies)*99/100],
 		"generatorCpuSeconds": time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds(),

@@ -54,6 +54,8 @@ export const controlPlanesPart: Part = {
   async run({ directory, etcd: program, sizes }) {
     if (spawnSync("kube-apiserver", ["--version"]).error)
       throw new Error("kube-apiserver not found in PATH: make lab installs it");
+    // Measure what ships: a node that runs its TypeScript source needs much more memory.
+    process.env["KVCLUSTER_TEST_BUNDLES"] = "1";
     const { tenants, seconds } = sizes.controlPlanes;
     const kvcluster = await measureAndStop(await startSharedStore(tenants, 1), seconds);
     using data = mkdtempDisposableSync(join(directory, "control-planes-"));
