@@ -62,7 +62,8 @@ test("lineages without their oldest epochs prove nothing false, and agree on who
     const fork = findFork(one, other);
     if (fork === null) continue;
     assert.ok(!startsWith(original, reverted) && !startsWith(reverted, original));
-    assert.notEqual(findFork(other, one)?.rolledBack, fork.rolledBack);
+    if (one.epochs.length * other.epochs.length === 0) assert.equal(fork.rolledBack, "unknown");
+    else assert.notEqual(findFork(other, one)?.rolledBack, fork.rolledBack);
   }
 });
 

@@ -12,8 +12,11 @@ import type { Epoch, Lineage } from "./cluster.ts";
 export interface Fork {
   /** The first log index at which they are known to differ. */
   readonly index: number;
-  /** The lineage that abandoned entries of the other. Either may hold acknowledged writes. */
-  readonly rolledBack: "first" | "second";
+  /**
+   * The lineage that abandoned entries of the other. Either may hold acknowledged writes. It's
+   * unknown if one has no epochs, as a follower's before feature version 2.
+   */
+  readonly rolledBack: "first" | "second" | "unknown";
 }
 
 /**
@@ -23,6 +26,8 @@ export interface Fork {
  */
 export function findFork(first: Lineage, second: Lineage): Fork | null {
   if (!contradicts(first, second) && !contradicts(second, first)) return null;
+  if (first.epochs.length === 0 || second.epochs.length === 0)
+    return { index: Math.min(first.index, second.index), rolledBack: "unknown" };
   const [one, other] = [firstOwnEpoch(first, second), firstOwnEpoch(second, first)];
   const order = compareEpochs(one, other) || first.index - second.index || second.term - first.term;
   return {

@@ -189,7 +189,8 @@ function findRollbacks(responses: readonly EndpointStatus[]): readonly Finding[]
   const isDisproved = ({ clusterId, node: { lineage } }: EndpointStatus["cluster"]): boolean =>
     responses.some(({ cluster }) => {
       const other = cluster.clusterId === clusterId ? cluster.node.lineage : undefined;
-      return lineage && other && findFork(lineage, other)?.rolledBack === "first";
+      const side = lineage && other && findFork(lineage, other)?.rolledBack;
+      return side === "first" || (side === "unknown" && lineage?.epochs.length === 0);
     });
   return responses.flatMap(({ node, cluster }) => {
     const stopped = node.phase === "rolledBack" ? [node.name] : [];

@@ -29,6 +29,14 @@ async function write(cluster: TestCluster, nodes: readonly TestNode[], value: st
   for (let count = 0; count < 10; count += 1) await client.put("key", value);
 }
 
+/** Waits for feature version 2, from which members compare their lineages. */
+async function awaitLineages(cluster: TestCluster): Promise<void> {
+  for (const node of cluster.nodes) {
+    const version = () => metric(node, "kvcluster_feature_version");
+    await eventually(`${node.name} has feature version 2`, async () => (await version()) >= 2);
+  }
+}
+
 async function assertStops(cluster: TestCluster, node: TestNode): Promise<void> {
   const hasStopped = async () => (await cluster.responses(node)).phase === "rolledBack";
   await eventually(`${node.name} stops`, hasStopped);
@@ -44,6 +52,7 @@ test(
   onCluster(async (cluster) => {
     const leader = await cluster.leader();
     const [one = assert.fail(), other = assert.fail()] = cluster.others(leader);
+    await awaitLineages(cluster);
     const [revertOne, revertOther] = [snapshot(one), snapshot(other)];
     await write(cluster, [one], "late");
     await revertOne();
@@ -76,6 +85,7 @@ test(
   onCluster(
     async (cluster) => {
       const first = await cluster.leader();
+      await awaitLineages(cluster);
       const revert = snapshot(first);
       for (const _ of [2, 3]) await cluster.admit(await cluster.addProcess());
       await cluster.isComplete();

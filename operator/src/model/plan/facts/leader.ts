@@ -33,9 +33,10 @@ function lacks(leader: ClusterStatus, { index, term, epoch }: HistoryStatus): bo
   return epoch !== undefined && (epochAt(leader, index) ?? epoch) !== epoch;
 }
 
-function wasRolledBack({ node }: ClusterStatus, { node: other }: ClusterStatus): boolean {
+function mayBeRolledBack({ node }: ClusterStatus, { node: other }: ClusterStatus): boolean {
   if (node.lineage === undefined || other.lineage === undefined) return false;
-  return findFork(node.lineage, other.lineage)?.rolledBack === "first";
+  const fork = findFork(node.lineage, other.lineage);
+  return fork !== null && fork.rolledBack !== "second";
 }
 
 /**
@@ -47,7 +48,7 @@ export function leadershipOf(observed: Observed, views: readonly ClusterStatus[]
   // A node that has stopped for its own rollback doesn't speak against the others.
   const isContradicted = running.some((view) =>
     views.some((other) =>
-      running.includes(other) ? areContradictory(view, other) : wasRolledBack(view, other),
+      running.includes(other) ? areContradictory(view, other) : mayBeRolledBack(view, other),
     ),
   );
   if (isContradicted) return { leaderView: null, contradictedBy: "member" };
