@@ -16,11 +16,11 @@ const far: Model = {
 };
 const lone = { inFlight: 1, puts: 30, warmUpPuts: 5 } as const;
 
-test("a single put takes one round trip at the leader and two at a follower", async () => {
+test("a single put takes one round trip at the leader and at a follower", async () => {
   const leader = await measureLoad({ ...far, ...lone, entrance: "leader" });
   assert.ok(leader.latency.p50 > 30 && leader.latency.p50 < 34, `${leader.latency.p50} ms`);
   const follower = await measureLoad({ ...far, ...lone, entrance: "follower" });
-  assert.ok(follower.latency.p50 > 60 && follower.latency.p50 < 66, `${follower.latency.p50} ms`);
+  assert.ok(follower.latency.p50 > 30 && follower.latency.p50 < 34, `${follower.latency.p50} ms`);
   assert.equal(leader.syncsPerPut, 3);
 });
 

@@ -44,6 +44,11 @@ export class ByteReader {
     return this.#bytes.length - this.#at;
   }
 
+  /** Returns the next byte without reading it, or undefined at the end. */
+  peek(): number | undefined {
+    return this.#bytes[this.#at];
+  }
+
   u8(): number {
     return this.#integer(1);
   }

@@ -84,6 +84,27 @@ export function or<T, None extends null | undefined>(
   };
 }
 
+/**
+ * Returns the format of a field that a later feature version has added at the end of a message or row.
+ * While it's absent, it takes no bytes, so that earlier versions can read the rest.
+ */
+export function addedLast<T>(format: Format<T>): Format<T | undefined> {
+  return {
+    write: (writer, value) => value === undefined || format.write(writer, value),
+    read: (reader) => (reader.remaining > 0 ? format.read(reader) : undefined),
+  };
+}
+
+/** Like `addedLast`, for a field before a `flag` or an `or`. It starts with a byte that they can't. */
+export function addedBeforeFlag<T>(format: Format<T>): Format<T | undefined> {
+  const marker = 2;
+  const marked = versioned(marker, format);
+  return {
+    write: (writer, value) => value === undefined || marked.write(writer, value),
+    read: (reader) => (reader.peek() === marker ? marked.read(reader) : undefined),
+  };
+}
+
 /** Returns a list format. Items must take at least one byte, so the input bounds their count. */
 export function list<T>(format: Format<T>): Format<readonly T[]> {
   return {

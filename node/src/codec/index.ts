@@ -3,6 +3,8 @@
 export { ByteReader, DecodeError, NewerVersionError } from "./byte-reader.ts";
 export { ByteWriter } from "./byte-writer.ts";
 export {
+  addedBeforeFlag,
+  addedLast,
   big64,
   bytes,
   checked,

@@ -14,7 +14,7 @@ export {
   readsValue,
 } from "./apply/apply.ts";
 export { hasPrefix } from "./apply/growth.ts";
-export { creatorOf, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply/lease.ts";
+export { LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
 export { excludes, hasRoomForPart, type Locks, locksOf, partBytes } from "./apply/prepared.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax, NO_RANGE_LIMITS } from "./apply/range-budget.ts";
@@ -153,6 +153,14 @@ export {
 } from "./engine-layout.ts";
 export { fairShare } from "./fair-share.ts";
 export { ENCODED_CHARS_MAX, KeySet } from "./key-set.ts";
+export { creatorOf, decodeOwner, encodeOwner, isCreatedIn, withCreator } from "./lease-owner.ts";
+export {
+  findDenial,
+  holdsGuard,
+  type KeysLocation,
+  locateKeys,
+  NEEDS_ALL_KEYS,
+} from "./lease-rights.ts";
 export { nothingToReencrypt, withValue } from "./reencryption.ts";
 export {
   acceptsWrites,

@@ -89,7 +89,7 @@ export interface LimitedGrowth {
 export interface Lease {
   /** Time after which the lease ends, unless it's renewed. */
   readonly ttlMs: number;
-  /** Describes the lease's creator. Only `creatorOf` parses it (service/lease/owner.ts). */
+  /** Describes the lease's creator. lease-owner.ts has its format. */
   readonly owner: string;
 }
 
@@ -110,12 +110,23 @@ export interface StoredLease extends Lease {
   readonly grantRevision?: number;
   /** The other shards that may have keys of shard 0's lease. A guest has only its own entry. */
   readonly hosts?: readonly LeaseHost[];
+  /**
+   * Whether its creator could write every key that this shard has ever attached to it. Unknown if
+   * it was granted in a sharded store, or before feature version 2.
+   */
+  readonly isConfined?: boolean;
 }
 
 /** Identifies one grant of a lease, even if its ID is granted again later. */
 export interface LeaseRef {
   readonly lease: bigint;
   readonly grantedAt: number;
+}
+
+/** Lets a write use leases whose permissions were checked without a read barrier. */
+export interface GuardedLeases {
+  /** The write fails with CONFLICT unless these grants of its puts' leases are still confined. */
+  readonly leaseGuards?: readonly LeaseRef[] | undefined;
 }
 
 /** One key if `end` is null, else the range [start, end). An empty end means to the last key. */
@@ -515,7 +526,7 @@ export type PlainCommand =
   | ImportCommand
   | { readonly type: "archive"; readonly step: ArchiveStep }
   | { readonly type: "shard"; readonly step: ShardStep }
-  | (PutOperation & { readonly condition: Condition } & LimitedGrowth)
+  | (PutOperation & { readonly condition: Condition } & LimitedGrowth & GuardedLeases)
   | (DeleteOperation & { readonly condition: Condition })
   /** Deletes the keys in [start, end), or none if there are too many. Empty end: no bound. */
   | ({
@@ -527,9 +538,10 @@ export type PlainCommand =
   | ({
       readonly type: "batch";
       readonly operations: readonly (PutOperation | DeleteOperation)[];
-    } & LimitedGrowth)
+    } & LimitedGrowth &
+      GuardedLeases)
   /** Applies a transaction atomically, in one revision. */
-  | ({ readonly type: "transaction" } & Transaction & RangeLimits & LimitedGrowth)
+  | ({ readonly type: "transaction" } & Transaction & RangeLimits & LimitedGrowth & GuardedLeases)
   /**
    * Reports a transaction that its proposer evaluated at `revision`, and that changed nothing.
    * Inside `idempotent`, it keeps later copies of the request from taking effect.

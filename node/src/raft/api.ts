@@ -38,6 +38,8 @@ export interface RaftOptions {
   readonly promotionTicks: number;
   /** Maximum number of reads that wait for a read index. More are rejected as `overloaded`. */
   readonly pendingReadsMax: number;
+  /** Maximum ReadIndex rounds in flight. Further reads wait for the oldest one, and share the next. */
+  readonly readRoundsMax: number;
 }
 
 /** Why the core rejected an input; each maps to one code of the protocol's error table. */
@@ -114,6 +116,10 @@ export type Input =
   | { readonly type: "entriesRead"; readonly to: NodeId; readonly entries: readonly Entry[] }
   /** The connection to a peer broke: go back to probing it. */
   | { readonly type: "unreachable"; readonly nodeId: NodeId }
+  /** All members understand `durableIndex` in messages, so followers may commit by themselves. */
+  | { readonly type: "allowFollowerCommit" }
+  /** Sends the commit index that `Effects.isCommitDeferred` has reported. */
+  | { readonly type: "sendCommit" }
   /** Bars this node from leading because its data has diverged. It still votes and replicates. */
   | { readonly type: "barFromLeading" };
 
@@ -140,11 +146,18 @@ export interface Acceptance {
   readonly term: Term;
 }
 
-/** A read that may be served once the state machine has applied `index`. */
+/**
+ * A read that may be served once the state machine has applied `index`, or any entry of a term after
+ * `term`. The entry at `index` may never be committed.
+ */
 export interface ReadGrant {
   readonly id: number;
   readonly index: LogIndex;
+  readonly term: Term;
 }
+
+/** A member that has sent a request, and its term at that time. */
+export type Witness = Pick<Message, "from" | "term">;
 
 /** A range of the store's log that a slow follower needs and the core no longer holds. */
 export interface EntriesToRead {
@@ -163,6 +176,11 @@ export interface Effects {
   readonly messagesAfterWrite: readonly Message[];
   /** Commit index after the step: the driver applies up to it, in order. */
   readonly commitIndex: LogIndex;
+  /**
+   * Whether a follower wasn't sent the commit index, because it's about to commit by itself. If that
+   * lasts, its disk is slow, and the driver should give the input `sendCommit`.
+   */
+  readonly isCommitDeferred: boolean;
   readonly accepted: readonly Acceptance[];
   readonly rejected: readonly Rejection[];
   readonly reads: readonly ReadGrant[];

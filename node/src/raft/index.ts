@@ -13,6 +13,7 @@ export type {
   ReadGrant,
   Rejection,
   RejectionReason,
+  Witness,
 } from "./api.ts";
 export { InvariantViolation } from "./assertion.ts";
 export {

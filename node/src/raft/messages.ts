@@ -42,6 +42,11 @@ export interface AppendEntries extends MessageBase {
    * append that advances its commit index.
    */
   readonly leaderCommit: LogIndex;
+  /**
+   * The leader's durable index, if the follower may commit by itself (replication/follower-commit.ts).
+   * An empty append that has it gets no response.
+   */
+  readonly durableIndex?: LogIndex | undefined;
 }
 export interface AppendEntriesResponse extends MessageBase {
   readonly type: "appendEntriesResponse";
@@ -67,6 +72,8 @@ export interface Heartbeat extends MessageBase {
 export interface HeartbeatResponse extends MessageBase {
   readonly type: "heartbeatResponse";
   readonly readSequence: number;
+  /** The follower's durable index, which bounds what it has committed by itself. */
+  readonly durableIndex?: LogIndex | undefined;
 }
 /** Announces a snapshot; its bytes are streamed by the store over the transport. */
 export interface InstallSnapshot extends MessageBase {

@@ -42,14 +42,19 @@ export interface Leadership {
   /** The Raft core's step counter when the current batch of uncommitted proposals began. */
   batchStep: number;
   waitingReads: WaitingRead[];
-  readRound: ReadRound | null;
+  /** The rounds in flight, oldest first. */
+  readRounds: ReadRound[];
+  /** The ticks since the last commit during which announced entries were uncommitted. */
+  stalledTicks: number;
 }
 
 /** A follower's reads that are waiting for a read index from the leader. */
 export interface ForwardedReads {
   waiting: number[];
-  /** The batch of reads whose ReadIndex request is in flight. There's at most one. */
-  asked: { readonly batch: number; readonly ids: readonly number[]; askedAtTick: number } | null;
+  /** The batches of reads whose ReadIndex requests are in flight, oldest first. */
+  asked: { readonly batch: number; readonly reads: readonly number[] }[];
+  /** When the latest request was sent. */
+  askedAtTick: number;
   nextBatch: number;
 }
 
@@ -81,6 +86,9 @@ export interface NodeState {
   isLeaderReachable: boolean;
   /** An index that this node has acknowledged to its leader, according to the last heartbeat. */
   acknowledgedIndex: LogIndex;
+  allowsFollowerCommit: boolean;
+  /** An index that is durable on the leader of `term`, and up to which this log matches that one's. */
+  announced: { readonly term: Term; readonly index: LogIndex } | null;
   /** Number of clock ticks since the Raft core started. */
   ticks: number;
   /** Number of `step` calls since the Raft core started. */

@@ -25,6 +25,7 @@ export class Outbox {
   #entriesToRead: EntriesToRead[] = [];
   #snapshotsToSend: NodeId[] = [];
   #transferred: number[] = [];
+  #isCommitDeferred = false;
 
   /** Queues a message that may be sent at once, in parallel with the write. */
   send(message: Message): void {
@@ -74,8 +75,12 @@ export class Outbox {
     this.#rejected.push({ id, reason, detail });
   }
 
-  grantRead(id: number, index: LogIndex): void {
-    this.#reads.push({ id, index });
+  grantRead(grant: ReadGrant): void {
+    this.#reads.push(grant);
+  }
+
+  deferCommit(): void {
+    this.#isCommitDeferred = true;
   }
 
   readEntries(range: EntriesToRead): void {
@@ -98,6 +103,7 @@ export class Outbox {
       messages: this.#messages,
       messagesAfterWrite: this.#messagesAfterWrite,
       commitIndex,
+      isCommitDeferred: this.#isCommitDeferred,
       accepted: this.#accepted,
       rejected: this.#rejected,
       reads: this.#reads,
@@ -114,6 +120,7 @@ export class Outbox {
     this.#entriesToRead = [];
     this.#snapshotsToSend = [];
     this.#transferred = [];
+    this.#isCommitDeferred = false;
     return effects;
   }
 }

@@ -119,10 +119,10 @@ test("§6.4: a read waits for a round of heartbeats that began after it", () => 
   const asked = raft.step([{ type: "readIndex", id: 1 }]);
   assert.deepEqual(typesOf(asked.messages), ["heartbeat", "heartbeat"]);
   assert.deepEqual(confirm(0).reads, []);
-  assert.deepEqual(confirm(1).reads, [{ id: 1, index: 4 }]);
+  assert.deepEqual(confirm(1).reads, [{ id: 1, index: 4, term: 2 }]);
   raft.step([{ type: "readIndex", id: 2 }]);
   assert.deepEqual(confirm(1).reads, []);
-  assert.deepEqual(confirm(2).reads, [{ id: 2, index: 4 }]);
+  assert.deepEqual(confirm(2).reads, [{ id: 2, index: 4, term: 2 }]);
 });
 
 test("§6.4: no read is served before the leader has committed in its term", () => {

@@ -18,10 +18,13 @@ export function quorumIndex(
   voters: readonly NodeId[],
   matchIndex: (id: NodeId) => LogIndex,
 ): LogIndex {
+  const indexes = voters.map(matchIndex);
+  const needed = quorumSize(voters.length);
   let highest = toLogIndex(0);
-  for (const voter of voters) {
-    const index = matchIndex(voter);
-    if (index > highest && hasQuorum(voters, (id) => matchIndex(id) >= index)) highest = index;
+  for (const index of indexes) {
+    let holders = 0;
+    for (const other of indexes) if (other >= index) holders += 1;
+    if (index > highest && holders >= needed) highest = index;
   }
   return highest;
 }

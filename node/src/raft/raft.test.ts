@@ -81,10 +81,10 @@ test("a late response to an earlier batch of reads doesn't confirm a later batch
       batch,
       readIndex: at(readIndex),
     });
-  assert.deepEqual(raft.step([respond(1, 3)]).reads, [{ id: 1, index: 3 }]);
+  assert.deepEqual(raft.step([respond(1, 3)]).reads, [{ id: 1, index: 3, term: 1 }]);
   raft.step([{ type: "readIndex", id: 2 }]);
   assert.deepEqual(raft.step([respond(1, 3)]).reads, []);
-  assert.deepEqual(raft.step([respond(2, 3)]).reads, [{ id: 2, index: 3 }]);
+  assert.deepEqual(raft.step([respond(2, 3)]).reads, [{ id: 2, index: 3, term: 1 }]);
 });
 
 test("a delayed append doesn't truncate the entries after it", () => {

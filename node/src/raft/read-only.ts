@@ -2,14 +2,18 @@
  * Linearizable reads with ReadIndex (thesis §6.4), like read_only.go in etcd-io/raft. No clock is
  * involved.
  *
- * The leader records its commit index and starts a round of heartbeats after the read arrives. A
+ * The leader records what may be committed, and starts a round of heartbeats after the read arrives. A
  * majority of responses proves that no other leader had committed anything before the round. Round
  * numbers are never reused, so a late response can't confirm a newer read (etcd #20418).
  *
- * A follower asks the leader for the index, one batch of reads at a time, and serves the reads
- * itself. It resends a lost request, and drops its reads when the leader changes.
+ * A follower asks the leader for the index, and serves the reads itself. It resends a lost request,
+ * and drops its reads when the leader changes.
+ *
+ * Several rounds or requests may be in flight, so that a read needn't wait for the one before it. The
+ * confirmation of a later one also holds for all earlier ones.
  */
 
+import type { Witness } from "./api.ts";
 import type { HeartbeatResponse, ReadIndexRequest, ReadIndexResponse } from "./messages.ts";
 import {
   hasCommittedInTerm,
@@ -18,8 +22,13 @@ import {
   type WaitingRead,
 } from "./node-state.ts";
 import { hasQuorum } from "./quorum.ts";
+import {
+  commitIndexMax,
+  reportedCommitIndexMax,
+  stalledFollowers,
+} from "./replication/follower-commit.ts";
 import { broadcastReadRound, hurryFollower } from "./replication/heartbeat.ts";
-import type { LogIndex, NodeId } from "./types.ts";
+import { type LogIndex, lowerIndex, type NodeId } from "./types.ts";
 
 /** Handles a `readIndex` input in any role. */
 export function readIndex(node: NodeState, id: number): void {
@@ -32,32 +41,39 @@ export function readIndex(node: NodeState, id: number): void {
     return;
   }
   const { waiting, asked } = node.forwardedReads;
-  const pending = waiting.length + (asked?.ids.length ?? 0);
+  const pending = waiting.length + countReads(asked);
   if (pending < node.options.pendingReadsMax) waiting.push(id);
   else node.outbox.reject(id, "overloaded", `${pending} reads wait for the leader's response`);
 }
 
-/** Requests a read index for all waiting reads at the end of a step, unless one is in flight. */
+function countReads(batches: readonly { readonly reads: readonly unknown[] }[]): number {
+  let count = 0;
+  for (const { reads } of batches) count += reads.length;
+  return count;
+}
+
+/** Requests a read index for all waiting reads at the end of a step, unless too many are in flight. */
 export function forwardReads(node: NodeState): void {
   const reads = node.forwardedReads;
-  if (node.leader === null || reads.asked !== null || reads.waiting.length === 0) return;
-  reads.asked = { batch: reads.nextBatch, ids: reads.waiting, askedAtTick: node.ticks };
+  if (node.leader === null || reads.waiting.length === 0) return;
+  if (reads.asked.length >= node.options.readRoundsMax) return;
+  reads.asked.push({ batch: reads.nextBatch, reads: reads.waiting });
   reads.nextBatch += 1;
   reads.waiting = [];
   sendRequest(node);
 }
 
-/** Resends a ReadIndex request in case it or its response was lost. A duplicate is harmless. */
+/** Resends the latest request in case it or its response was lost. A duplicate is harmless. */
 export function tickForwardedReads(node: NodeState): void {
-  const { asked } = node.forwardedReads;
-  if (asked === null || node.ticks - asked.askedAtTick < node.options.heartbeatTicks) return;
-  asked.askedAtTick = node.ticks;
-  sendRequest(node);
+  const { asked, askedAtTick } = node.forwardedReads;
+  if (asked.length > 0 && node.ticks - askedAtTick >= node.options.heartbeatTicks)
+    sendRequest(node);
 }
 
 function sendRequest(node: NodeState): void {
-  const { asked } = node.forwardedReads;
-  if (asked === null || node.leader === null) return;
+  const asked = node.forwardedReads.asked.at(-1);
+  if (asked === undefined || node.leader === null) return;
+  node.forwardedReads.askedAtTick = node.ticks;
   node.outbox.send({
     type: "readIndexRequest",
     from: node.id,
@@ -86,22 +102,23 @@ export function handleReadIndexRequest(node: NodeState, message: ReadIndexReques
 
 export function handleReadIndexResponse(node: NodeState, message: ReadIndexResponse): void {
   const { asked } = node.forwardedReads;
-  // Accept only the current leader's response to the batch that is in flight.
-  if (asked === null || asked.batch !== message.batch || message.from !== node.leader) return;
-  node.forwardedReads.asked = null;
-  for (const id of asked.ids) {
-    if (message.readIndex !== null) node.outbox.grantRead(id, message.readIndex);
-    else node.outbox.reject(id, "readDropped", `node ${message.from} could not confirm the read`);
+  const { from, term, readIndex: index } = message;
+  if (from !== node.leader) return;
+  // A response holds for its own batch and the earlier ones. An unknown batch selects none.
+  const count = asked.findIndex(({ batch }) => batch === message.batch) + 1;
+  for (const id of asked.splice(0, count).flatMap(({ reads }) => reads)) {
+    if (index !== null) node.outbox.grantRead({ id, index, term });
+    else node.outbox.reject(id, "readDropped", `node ${from} could not confirm the read`);
   }
 }
 
 /** Rejects a follower's pending reads, because the leader was lost or has changed. */
 export function dropForwardedReads(node: NodeState): void {
   const { asked, waiting } = node.forwardedReads;
-  for (const id of [...(asked?.ids ?? []), ...waiting]) {
+  for (const id of [...asked.flatMap(({ reads }) => reads), ...waiting]) {
     node.outbox.reject(id, "readDropped", `node ${node.id} lost its leader`);
   }
-  node.forwardedReads.asked = null;
+  node.forwardedReads.asked = [];
   node.forwardedReads.waiting = [];
 }
 
@@ -112,17 +129,25 @@ export function dropForwardedReads(node: NodeState): void {
  */
 function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): boolean {
   if (!hasCommittedInTerm(node, leadership)) return false;
+  if (stalledFollowers(node, leadership) !== null) return false;
   return hasQuorum(node.configurations.voters, (id) => id === node.id || id === from);
+}
+
+/** Returns the read index for any request of a follower, if that alone confirms the leadership. */
+export function witnessedReadIndex(node: NodeState, { from, term }: Witness): LogIndex | null {
+  const { leadership } = node;
+  if (leadership === null || term !== node.currentTerm) return null;
+  return confirmsItself(node, leadership, from) ? commitIndexMax(node, leadership) : null;
 }
 
 /** Grants a read at once if possible. Otherwise queues it for a heartbeat round, up to a limit. */
 function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
   if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
     hurryFollower(node, leadership, read.from);
-    respondToRemote(node, read, node.commitIndex);
+    respondToRemote(node, read, commitIndexMax(node, leadership));
     return;
   }
-  const pending = leadership.waitingReads.length + (leadership.readRound?.reads.length ?? 0);
+  const pending = leadership.waitingReads.length + countReads(leadership.readRounds);
   if (pending < node.options.pendingReadsMax) {
     leadership.waitingReads.push(read);
     return;
@@ -132,56 +157,65 @@ function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): v
 }
 
 /**
- * Starts a heartbeat round for all waiting reads, unless one is in progress. Reads keep waiting
+ * Starts a heartbeat round for all waiting reads, unless too many are in flight. Reads keep waiting
  * until the term's first commit, because the commit index may be stale before it (etcd #7331).
  */
 export function startReadRound(node: NodeState, leadership: Leadership): void {
-  if (leadership.readRound !== null || leadership.waitingReads.length === 0) return;
+  const { readRounds, waitingReads } = leadership;
+  if (waitingReads.length === 0 || readRounds.length >= node.options.readRoundsMax) return;
   if (!hasCommittedInTerm(node, leadership)) return;
   node.readSequence += 1;
-  leadership.readRound = {
-    sequence: node.readSequence,
-    index: node.commitIndex,
-    reads: leadership.waitingReads,
-  };
+  const index = commitIndexMax(node, leadership);
+  readRounds.push({ sequence: node.readSequence, index, reads: waitingReads });
   leadership.waitingReads = [];
-  if (!confirmReadRound(node, leadership)) broadcastReadRound(node, leadership);
+  confirmReadRounds(node, leadership);
+  if (readRounds.length > 0) broadcastReadRound(node, leadership);
 }
 
-/** Records a follower's heartbeat response, which may confirm the current round of reads. */
+/** Records a follower's heartbeat response, which may confirm rounds of reads. */
 export function noteReadConfirmation(
   node: NodeState,
   leadership: Leadership,
   message: HeartbeatResponse,
 ): void {
   const peer = leadership.peers.get(message.from);
-  if (peer === undefined || message.readSequence <= peer.readSequence) return;
-  peer.readSequence = message.readSequence;
-  confirmReadRound(node, leadership);
+  if (peer !== undefined && message.readSequence > peer.readSequence) {
+    peer.readSequence = message.readSequence;
+    peer.durableIndex = message.durableIndex;
+  }
+  confirmReadRounds(node, leadership);
 }
 
-/** Grants the reads of the current round if a majority has confirmed the leadership. */
-function confirmReadRound(node: NodeState, leadership: Leadership): boolean {
-  const round = leadership.readRound;
-  if (round === null) return false;
-  const hasConfirmed = (id: NodeId): boolean =>
-    id === node.id || (leadership.peers.get(id)?.readSequence ?? 0) >= round.sequence;
-  if (!hasQuorum(node.configurations.voters, hasConfirmed)) return false;
-  leadership.readRound = null;
-  for (const read of round.reads) {
-    if (read.type === "local") node.outbox.grantRead(read.id, round.index);
-    else respondToRemote(node, read, round.index);
+/** Grants the reads of each round for which a majority has confirmed the leadership. */
+function confirmReadRounds(node: NodeState, leadership: Leadership): void {
+  const { readRounds, peers } = leadership;
+  for (let round = readRounds[0]; round !== undefined; round = readRounds[0]) {
+    const { sequence, reads } = round;
+    const hasConfirmed = (id: NodeId): boolean =>
+      id === node.id || (peers.get(id)?.readSequence ?? 0) >= sequence;
+    if (!hasQuorum(node.configurations.voters, hasConfirmed)) return;
+    // Reads must not wait for entries that no follower can store, so ask them all what they have.
+    const stalled = stalledFollowers(node, leadership);
+    if (stalled?.some(({ id }) => !hasConfirmed(id))) return;
+    const index = stalled
+      ? lowerIndex(round.index, reportedCommitIndexMax(node, stalled))
+      : round.index;
+    readRounds.shift();
+    for (const read of reads) {
+      if (read.type === "remote") respondToRemote(node, read, index);
+      else node.outbox.grantRead({ id: read.id, index, term: node.currentTerm });
+    }
   }
-  return true;
 }
 
 /** Rejects all pending reads, because this node is no longer the leader. */
 export function dropReads(node: NodeState, leadership: Leadership): void {
-  for (const read of [...(leadership.readRound?.reads ?? []), ...leadership.waitingReads]) {
+  const { readRounds, waitingReads } = leadership;
+  for (const read of [...readRounds.flatMap(({ reads }) => reads), ...waitingReads]) {
     if (read.type === "remote") respondToRemote(node, read, null);
     else node.outbox.reject(read.id, "readDropped", `node ${node.id} lost its leadership`);
   }
-  leadership.readRound = null;
+  leadership.readRounds = [];
   leadership.waitingReads = [];
 }
 

@@ -39,6 +39,8 @@ export function restoreNode(
     isBarredFromLeading: false,
     isLeaderReachable: true,
     acknowledgedIndex: toLogIndex(0),
+    allowsFollowerCommit: false,
+    announced: null,
     ticks: 0,
     steps: 0,
     electionElapsedTicks: 0,
@@ -48,7 +50,8 @@ export function restoreNode(
     leadership: null,
     forwardedReads: {
       waiting: [],
-      asked: null,
+      asked: [],
+      askedAtTick: 0,
       nextBatch: 1 + Math.floor(random() * READ_BATCH_START_MAX),
     },
     transfer: null,

@@ -97,7 +97,8 @@ export function becomeLeader(node: NodeState): void {
     isCommitDue: true,
     batchStep: node.steps,
     waitingReads: [],
-    readRound: null,
+    readRounds: [],
+    stalledTicks: 0,
   };
   node.role = "leader";
   node.leadership = leadership;

@@ -354,6 +354,8 @@ export interface LeaseQuery {
   readonly lease: bigint;
   /** Whether the query also resets the lease to its full TTL. */
   readonly renews: boolean;
+  /** If set, the lease counts as missing unless `holdsGuard`. Only for a store without sharding. */
+  readonly grantedAt?: number;
 }
 
 /**
@@ -395,6 +397,8 @@ export type PeerMessage =
       readonly type: "leaseRequest";
       readonly requestId: number;
       readonly queries: readonly LeaseQuery[];
+      /** The sender's term, with which the request confirms the leader. From feature version 2 on. */
+      readonly term?: Term;
     }
   | {
       readonly type: "leaseResponse";

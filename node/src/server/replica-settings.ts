@@ -4,6 +4,9 @@ import type { Config } from "../config/index.ts";
 import type { RaftOptions } from "../raft/index.ts";
 import type { ReplicaOptions } from "../replica/index.ts";
 
+/** Enough for a round every 2 ms between regions. */
+const READ_ROUNDS_MAX = 32;
+
 /** Upper bound of a process's random ID. `randomInt` can't pick from a larger range. */
 const ORIGIN_MAX = 2 ** 48 - 1;
 
@@ -24,6 +27,7 @@ function raftOptions({ raft }: Config): RaftOptions {
     promotionGapMax: raft.promotionGapMax,
     promotionTicks: raft.promotionMs === 0 ? 0 : toTicks(raft.promotionMs, raft.tickMs),
     pendingReadsMax: raft.pendingReadsMax,
+    readRoundsMax: READ_ROUNDS_MAX,
   };
 }
 

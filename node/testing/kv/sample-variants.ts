@@ -215,4 +215,5 @@ export const SAMPLE_COMMANDS: readonly Command[] = [
   ...SAMPLE_IMPORT,
   ...shardSteps.map((step): Command => ({ type: "shard", step })),
   ...archiveSteps.map((step): Command => ({ type: "archive", step })),
+  { ...put, lease, condition: { type: "none" }, leaseGuards: [{ lease, grantedAt: 1 }] },
 ];

@@ -99,6 +99,7 @@ class RandomRun {
     this.#random = seededRandom(seed);
     this.#cluster = new TestCluster(trace);
     this.#cluster.options = this.#drawOptions();
+    this.#cluster.allowsFollowerCommit = this.#random() < 0.8;
     this.#clockRates = Array.from({ length: 5 }, () => this.#pick([1, 1, 1, 0.05, 12]));
     this.#cluster.addNodes(1 + this.#below(5), this.#below(2));
     for (const node of this.#cluster.nodes.values()) node.random = this.#random();
@@ -118,6 +119,7 @@ class RandomRun {
       promotionGapMax: this.#pick([0, 3, 50]),
       promotionTicks: this.#pick([0, 3, 20]),
       pendingReadsMax: this.#pick([1, 3, 1_000]),
+      readRoundsMax: this.#pick([1, 2, 32]),
     };
   }
 
@@ -218,6 +220,7 @@ class RandomRun {
     else if (dice < 0.73) this.#crash(id);
     else if (dice < 0.8)
       cluster.step(id, [{ type: "unreachable", nodeId: toNodeId(this.#anyNode()) }]);
+    else if (dice < 0.82) cluster.step(id, [{ type: "sendCommit" }]);
     else if (dice < 0.87) this.#changeSpeed(id);
     else if (dice < 0.94) cluster.cut.add(`${this.#anyNode()}->${this.#anyNode()}`);
     else cluster.cut.clear();

@@ -33,6 +33,7 @@ export const defaultOptions: RaftOptions = {
   promotionGapMax: 10,
   promotionTicks: 0,
   pendingReadsMax: 1000,
+  readRoundsMax: 1,
 };
 
 interface SnapshotPacket {
@@ -84,6 +85,7 @@ export function testMember(id: number, role: Member["role"] = "voter"): Member {
 
 export class TestCluster {
   options: RaftOptions = defaultOptions;
+  allowsFollowerCommit = false;
   readonly nodes: Map<number, TestNode> = new Map();
   packets: Packet[] = [];
   /** The links (`a->b`) that drop packets, and the links that hold packets back. */
@@ -158,6 +160,7 @@ export class TestCluster {
     const node = this.node(id);
     node.raft = createRaft(this.options, node.disk.restore(id), () => node.random);
     node.status = this.#invariants.observe(node.raft);
+    if (this.allowsFollowerCommit) node.inbox.push({ type: "allowFollowerCommit" });
   }
 
   /** Crashes a member, which loses everything that isn't durable. */

@@ -43,6 +43,7 @@ const options: ReplicaOptions = {
     promotionGapMax: 10,
     promotionTicks: 0,
     pendingReadsMax: 10,
+    readRoundsMax: 1,
   },
   tickMs: 20,
   origin: 7,

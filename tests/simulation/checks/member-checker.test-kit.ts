@@ -173,6 +173,11 @@ export class MemberChecker {
     const { log } = this.#facts;
     const isNew = status.commitIndex > log.lastIndex;
     if (isNew && status.role === "leader") this.#commitsFirst(status);
+    else if (isNew && before?.role === "follower" && before.term === status.term) {
+      this.#facts.coverage.count("commits by followers");
+      // The follower may have appended a membership change since the leader's announcement.
+      this.#commitsFirst({ ...status, configuration: log.configuration });
+    }
     for (let index = from + 1; index <= status.commitIndex; index += 1) {
       const term = this.#mirror.termAt(index);
       assertProperty(term !== null, "commit only what is held", () => {

@@ -39,7 +39,7 @@ export const leaseBugs: readonly Mutant[] = [
   {
     bug: "a leader that was stopped renews leases as if it still led",
     seenIn: "etcd #15247",
-    edits: [{ file: LESSOR, find: "    await this.#options.confirm();\n", replace: "" }],
+    edits: [{ file: LESSOR, find: "    await this.#options.confirm(witness);\n", replace: "" }],
     caughtBy: byLessor,
   },
   {

@@ -45,8 +45,8 @@ export const logBugs: readonly Mutant[] = [
     edits: [
       {
         file: "raft/read-only.ts",
-        find: "  if (!hasQuorum(node.configurations.voters, hasConfirmed)) return false;\n",
-        replace: "  if (!hasConfirmed(node.id)) return false;\n",
+        find: "  if (!hasQuorum(node.configurations.voters, hasConfirmed)) return;\n",
+        replace: "  if (!hasConfirmed(node.id)) return;\n",
       },
     ],
     caughtBy: { suite: "simulation", properties: STALE_READS, scenario: APART, seedsMax: 20 },
@@ -69,10 +69,8 @@ export const logBugs: readonly Mutant[] = [
     edits: [
       {
         file: "raft/read-only.ts",
-        find:
-          "  if (peer === undefined || message.readSequence <= peer.readSequence) return;\n" +
-          "  peer.readSequence = message.readSequence;\n",
-        replace: "  if (peer === undefined) return;\n  peer.readSequence = node.readSequence;\n",
+        find: " && message.readSequence > peer.readSequence) {\n    peer.readSequence = message.",
+        replace: ") {\n    peer.readSequence = node.",
       },
     ],
     caughtBy: byGolden("read index across a leader change"),
@@ -83,8 +81,8 @@ export const logBugs: readonly Mutant[] = [
     edits: [
       {
         file: "replica/requests/read-barriers.ts",
-        find: "      if (granted.index > appliedIndex) later.push(granted);\n",
-        replace: "      if (granted.index > appliedIndex + 1e9) later.push(granted);\n",
+        find: "!isReached(granted, position)",
+        replace: "false",
       },
     ],
     caughtBy: {

@@ -8,6 +8,7 @@ import { logBugs } from "./log-bugs.test-kit.ts";
 import { membershipBugs } from "./membership-bugs.test-kit.ts";
 import type { Mutant } from "./mutant.test-kit.ts";
 import { rollbackBugs } from "./rollback-bugs.test-kit.ts";
+import { roundTripBugs } from "./round-trip-bugs.test-kit.ts";
 import { serviceBugs } from "./service-bugs.test-kit.ts";
 import { shardingBugs } from "./sharding-bugs.test-kit.ts";
 import { snapshotBugs } from "./snapshot-bugs.test-kit.ts";
@@ -28,4 +29,5 @@ export const mutants: readonly Mutant[] = [
   ...archiveBugs,
   ...shardingBugs,
   ...serviceBugs,
+  ...roundTripBugs,
 ];

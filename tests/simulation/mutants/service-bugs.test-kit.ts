@@ -75,7 +75,7 @@ export const serviceBugs: readonly Mutant[] = [
     seenIn: "leases, docs/security.md",
     edits: [
       {
-        file: "service/lease/rights.ts",
+        file: "kv/lease-rights.ts",
         find: 'if (keys === "outside") return NEEDS_ALL_KEYS;',
         replace: "",
       },

@@ -3,8 +3,13 @@
  * checked against it. It also checks when each client's write was appended to a log.
  */
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
-import { allPuts, type Command, type KvRecord, toBound } from "../../../node/src/kv/index.ts";
-import { decodeOwner } from "../../../node/src/service/lease/owner.ts";
+import {
+  allPuts,
+  type Command,
+  decodeOwner,
+  type KvRecord,
+  toBound,
+} from "../../../node/src/kv/index.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
 import type { Change } from "../sharding/serial-history.test-kit.ts";
 import type { ModelOracle } from "../sharding/shard-model.test-kit.ts";

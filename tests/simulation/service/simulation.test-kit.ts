@@ -46,6 +46,21 @@ export async function simulateService(
   };
 }
 
+/** Takes the place of the random clients and faults, once the store is ready. */
+export type Script = (calls: Workload["calls"]) => Promise<void>;
+
+/** Runs a script with the checks of each Raft step and each call. */
+export async function simulateScript(
+  system: System,
+  change: Partial<ServiceScenario>,
+  script: Script,
+): Promise<Violation | null> {
+  const random = new Random(1);
+  const scenario = { ...drawServiceScenario(random.fork("scenario")), ...change };
+  const code = await system.loadService();
+  return await new ServiceSimulation({ system, code, scenario, random }).run(script);
+}
+
 async function runOnce(
   system: System,
   seed: number,
@@ -129,21 +144,22 @@ class ServiceSimulation {
     this.#workload = new Workload(this.world, nodes);
   }
 
-  async run(): Promise<Violation | null> {
+  async run(script?: Script): Promise<Violation | null> {
     const { world } = this;
     using _ = observeLimiters(world);
     // An unhandled rejection would end a real node.
     process.on("unhandledRejection", world.failed);
-    await this.#play().catch(world.failed);
+    await this.#play(script).catch(world.failed);
     await new Promise(setImmediate);
     process.off("unhandledRejection", world.failed);
     return this.#violation;
   }
 
-  async #play(): Promise<void> {
+  async #play(script?: Script): Promise<void> {
     for (const { machines } of this.#clusters) machines[0]?.bootstrap();
     await this.#converge();
     await this.#complete("the preparation", this.#workload.prepare(this.#clusters));
+    if (script) return await this.#complete("the script", script(this.#workload.calls));
     await this.#playFaults();
     await this.#drain();
     new WriteHistory(this.world, this.#workload.writes.history).check();

@@ -105,6 +105,7 @@ export class ShardModel implements StateView, EffectSink {
   readonly #leases = new Map<bigint, Omit<StoredLease, "keyBytes">>();
   readonly #marks = new Map<string, { readonly number: number; readonly atMs: number }>();
   #marked = 0;
+  #configurationIndex = 0;
   #clockMs = 0;
   #parts: readonly PreparedPart[] = [];
   /** Whether the command that is being applied is a client's write, or a part of one. */
@@ -125,6 +126,10 @@ export class ShardModel implements StateView, EffectSink {
   leasesOf(creator: string): number {
     const owners = Array.from(this.#leases.values(), ({ owner }) => creatorOf(owner));
     return owners.filter((one) => one.creator === creator).length;
+  }
+
+  configured(index: number): void {
+    this.#configurationIndex = index;
   }
 
   owns(key: string): boolean {
@@ -148,6 +153,8 @@ export class ShardModel implements StateView, EffectSink {
     this.#endedLease = null;
     this.#sub = 0;
     const result = kv.applyCommand(this, this, command);
+    if (command.type === "changeSettings")
+      this.settings = kv.settingsAfter(this, command, this.#configurationIndex) ?? this.settings;
     oracle.revision = Math.max(oracle.revision, this.revision);
     // A commit that fails decides nothing, because its coordinator may start over.
     const isOpen = result.type === "failed" && (step !== null || NO_DECISION.includes(result.code));

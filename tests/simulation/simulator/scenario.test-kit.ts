@@ -105,6 +105,7 @@ function drawRaft(random: Random): RaftOptions {
     promotionGapMax: random.pick([5, 50]),
     promotionTicks: random.integer(3, 20),
     pendingReadsMax: random.pick([4, 1000]),
+    readRoundsMax: 4,
   };
 }
 

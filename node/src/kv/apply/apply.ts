@@ -7,6 +7,7 @@
  */
 
 import { applyArchiveStep, changesData } from "../archive.ts";
+import { holdsGuard } from "../lease-rights.ts";
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
 import { acceptsWrites, isParticipant, isSharded } from "../shard/fence.ts";
 import { keyInterval, LAST, merged, toBound, toInterval } from "../shard/intervals.ts";
@@ -106,6 +107,9 @@ function isRetry(view: StateView, command: Command): boolean {
 }
 
 function dispatch(view: StateView, sink: EffectSink, command: PlainCommand): CommandResult {
+  const guards = "leaseGuards" in command ? command.leaseGuards : undefined;
+  if (guards?.some(({ lease, grantedAt }) => !holdsGuard(view.lease(lease), grantedAt)))
+    return failed(view, "CONFLICT");
   switch (command.type) {
     case "shard":
       return applyShardStep(view, sink, command.step);

@@ -5,6 +5,7 @@
  */
 
 import { fairShare } from "../fair-share.ts";
+import { creatorOf, decodeOwner } from "../lease-owner.ts";
 import { isSharded, owns } from "../shard/fence.ts";
 import { findInterval, hasKey, keyInterval, toBound } from "../shard/intervals.ts";
 import { KEY_ORDER_SUB, SUBS_PER_SHARD } from "../shard/ledger.ts";
@@ -69,6 +70,13 @@ export function leaseRejection(
   return null;
 }
 
+/** Records that a key has joined a lease, which ends its confinement if the key is foreign. */
+export function noteAttached({ view, sink }: Applying, lease: bigint, key: Uint8Array): void {
+  const stored = view.lease(lease);
+  if (stored?.isConfined && !decodeOwner(stored.owner).writable.has(key))
+    sink.markLease(lease, { isConfined: false });
+}
+
 /** Whether a command ends `lease` when it's applied from an entry of `term`. */
 export function isDue(
   command: Extract<Command, { readonly type: "revokeLease" | "expireLease" }>,
@@ -97,28 +105,6 @@ export function applyCheckpoint(
 
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
-/** The first character of a lease's owner string if a hash of the creating client follows. */
-const CREATOR_MARK = "\u2401";
-const CREATOR_CHARS = 12;
-
-/**
- * Builds a lease's owner string.
- * @param creator a hash of the client, 12 characters or more
- */
-export function withCreator(creator: string, description: string): string {
-  return `${CREATOR_MARK}${creator.slice(0, CREATOR_CHARS)}${description}`;
-}
-
-/** Splits a lease's owner string into the creating client's hash, if any, and a description. */
-export function creatorOf(owner: string): {
-  readonly creator: string | null;
-  readonly description: string;
-} {
-  if (!owner.startsWith(CREATOR_MARK)) return { creator: null, description: owner };
-  const end = CREATOR_MARK.length + CREATOR_CHARS;
-  return { creator: owner.slice(CREATOR_MARK.length, end), description: owner.slice(end) };
-}
-
 export function applyGrant(
   view: StateView,
   sink: EffectSink,
@@ -132,7 +118,12 @@ export function applyGrant(
   }
   const granted = { ttlMs, owner, grantedAt: view.index, idleSinceMs: null };
   const isShared = isSharded(view.settings.sharding);
-  sink.grantLease(lease, isShared ? { ...granted, grantRevision: view.revision } : granted);
+  if (isShared) sink.grantLease(lease, { ...granted, grantRevision: view.revision });
+  else
+    sink.grantLease(
+      lease,
+      view.settings.featureVersion > 1 ? { ...granted, isConfined: true } : granted,
+    );
   return { type: "granted", revision: view.revision, lease };
 }
 

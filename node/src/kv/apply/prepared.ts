@@ -30,7 +30,7 @@ import { type CommandResult, type KeySpan, NO_LEASE } from "../types.ts";
 import { type Applying, changeLedger } from "./decisions.ts";
 import { growsTooMuch, growthOf } from "./growth.ts";
 import { LEASE_KEY_BYTES_MAX } from "./lease.ts";
-import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
+import { deleteSpan, putsRejection, storePut } from "./put-delete.ts";
 import { deletionBytesMax, NO_RANGE_LIMITS, rowsIn } from "./range-budget.ts";
 import { failed, nextRevision, type StateView } from "./state.ts";
 import { Plan } from "./transaction.ts";
@@ -198,7 +198,7 @@ export function applyWrites({ view, sink }: Applying, writes: Writes): void {
     if (write.type === "delete") deleteSpan(view, sink, { ...write.range, revision });
     else {
       const previous = view.get(write.key);
-      sink.put(write.key, recordAfter(write, revision, previous), previous);
+      storePut({ view, sink }, write, { revision, previous });
     }
   }
 }

@@ -1,4 +1,5 @@
 /** Applies puts, deletes, range deletes and batches. */
+
 import { isSealedForNow } from "../reencryption.ts";
 import type {
   Command,
@@ -7,14 +8,15 @@ import type {
   Condition,
   DeleteOperation,
   KeySpan,
-  KvRecord,
   LimitedGrowth,
   PutOperation,
   RecordMetadata,
   Revision,
 } from "../types.ts";
+import { NO_LEASE, type StoredRecord } from "../types.ts";
+import type { Applying } from "./decisions.ts";
 import { growsTooMuch } from "./growth.ts";
-import { leaseAfter, leaseRejection } from "./lease.ts";
+import { leaseAfter, leaseRejection, noteAttached } from "./lease.ts";
 import { RangeBudget, rowsIn } from "./range-budget.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
@@ -34,7 +36,7 @@ export function applyPut(
   if (rejection !== null) return failed(view, rejection);
   if (growsTooMuch(view, command, [command])) return failed(view, "CONFLICT");
   const revision = nextRevision(view);
-  sink.put(command.key, recordAfter(command, revision, previous), previous);
+  storePut({ view, sink }, command, { revision, previous });
   const result = { type: "put", revision, created: previous === undefined } as const;
   // Include the lease in the result, so a retried put learns the lease of its first attempt.
   return typeof command.lease === "bigint" ? { ...result, lease: command.lease } : result;
@@ -98,7 +100,7 @@ export function applyBatch(
   for (const operation of operations) {
     const previous = view.get(operation.key);
     if (operation.type === "put") {
-      sink.put(operation.key, recordAfter(operation, revision, previous), previous);
+      storePut({ view, sink }, operation, { revision, previous });
       puts += 1;
     } else if (previous !== undefined) {
       sink.delete(operation.key, revision, previous);
@@ -133,19 +135,21 @@ export function isMet(condition: Condition, current: RecordMetadata | undefined)
   }
 }
 
-/** Returns the record that a put stores. */
-export function recordAfter(
-  operation: PutOperation,
-  revision: Revision,
-  previous: RecordMetadata | undefined,
-): KvRecord {
-  return {
-    modRevision: revision,
-    createRevision: previous?.createRevision ?? revision,
-    version: previous === undefined ? FIRST_VERSION : previous.version + 1,
-    lease: leaseAfter(operation, previous),
-    value: operation.value,
-  };
+/** Applies a put that has passed its checks. */
+export function storePut(
+  to: Applying,
+  put: PutOperation,
+  {
+    revision,
+    previous,
+  }: { readonly revision: Revision; readonly previous: StoredRecord | undefined },
+): void {
+  const { key, value } = put;
+  const lease = leaseAfter(put, previous);
+  const createRevision = previous?.createRevision ?? revision;
+  const version = previous === undefined ? FIRST_VERSION : previous.version + 1;
+  to.sink.put(key, { modRevision: revision, createRevision, version, lease, value }, previous);
+  if (lease !== NO_LEASE && lease !== previous?.lease) noteAttached(to, lease, key);
 }
 
 // Maps each byte to a distinct character, so strings are equal exactly if the keys are.

@@ -46,7 +46,7 @@ export interface StateView extends LeaseView, ReencryptionView {
   parts(): readonly PreparedPart[];
 }
 
-export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "hosts">>;
+export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "hosts" | "isConfined">>;
 
 /** A range delete in progress: its key range, and how many keys it has deleted so far. */
 export interface RangeDelete {

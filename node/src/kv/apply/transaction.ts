@@ -23,7 +23,7 @@ import type {
 } from "../types.ts";
 import { WriteSet } from "../write-set.ts";
 import { growsTooMuch } from "./growth.ts";
-import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
+import { deleteSpan, putsRejection, storePut } from "./put-delete.ts";
 import { RangeBudget, rowsIn } from "./range-budget.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
@@ -65,7 +65,7 @@ export function applyTransaction(
       continue;
     }
     const previous = view.get(write.key);
-    sink.put(write.key, recordAfter(write, revision, previous), previous);
+    storePut({ view, sink }, write, { revision, previous });
     changes += 1;
   }
   const latest = changes > 0 ? revision : view.revision;

@@ -13,6 +13,7 @@
  */
 
 import {
+  addedBeforeFlag,
   ByteReader,
   ByteWriter,
   big64,
@@ -61,13 +62,14 @@ const operations = list(union<PutOperation | DeleteOperation>({ put, delete: { k
 const limits = { keysMax: u32, bytesMax: u32 };
 const growthMax = or(list(struct<Growth>({ prefix: bytes, keys: u64, bytes: u64 })), undefined);
 const leases = list(struct<LeaseRef>({ lease: big64, grantedAt: u64 }));
+const leaseGuards = addedBeforeFlag(leases);
 
 const retryable = {
-  put: { ...put, condition, growthMax },
+  put: { ...put, condition, leaseGuards, growthMax },
   delete: { key, condition },
   deleteRange: { start: bytes, end: bytes, ...limits },
-  batch: { operations, growthMax },
-  transaction: { ...limits, ...transactionFields(), growthMax },
+  batch: { operations, leaseGuards, growthMax },
+  transaction: { ...limits, ...transactionFields(), leaseGuards, growthMax },
   readOnlyTransaction: { revision, succeeded: flag },
   grantLease: { lease: big64, ttlMs: u64, owner: text, leasesMax: u32 },
   reject: { code: failureFormat },
@@ -146,8 +148,8 @@ const STEPS_OF_VERSION_2: readonly string[] = ["absent", "lockLease", "revoke"];
 export function neededFeatureVersion(command: Command): number {
   const plain = unstamped(command);
   if (plain.type === "shard" && STEPS_OF_VERSION_2.includes(plain.step.type)) return 2;
-  const { type } = plain.type === "idempotent" ? plain.command : plain;
-  return FEATURE_VERSIONS[type];
+  const inner = plain.type === "idempotent" ? plain.command : plain;
+  return "leaseGuards" in inner && inner.leaseGuards ? 2 : FEATURE_VERSIONS[inner.type];
 }
 
 const TIMESTAMP_OFFSET = 17;

@@ -1,5 +1,16 @@
 /** The binary format of a lease's row. */
-import { decode, encode, or, struct, text, u32, u64, versioned } from "../../codec/index.ts";
+import {
+  addedLast,
+  decode,
+  encode,
+  flag,
+  or,
+  struct,
+  text,
+  u32,
+  u64,
+  versioned,
+} from "../../codec/index.ts";
 import type { StoredLease } from "../types.ts";
 import { leaseHostsFormat } from "./ledger.ts";
 
@@ -11,6 +22,7 @@ const lease = struct<StoredLease>({
   owner: text,
   grantRevision: or(u64, undefined),
   hosts: or(leaseHostsFormat, undefined),
+  isConfined: addedLast(flag),
 });
 const rowFormat = versioned(1, lease);
 

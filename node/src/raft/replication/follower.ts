@@ -2,6 +2,7 @@
  * AppendEntries at a follower (§5.3): the consistency check, the repair of conflicts, the commit
  * index. Committed entries are never removed, whatever arrives and however late.
  */
+
 import { assertInvariant } from "../assertion.ts";
 import { decodeConfiguration } from "../confchange/codec.ts";
 import type { AppendEntries, Heartbeat } from "../messages.ts";
@@ -16,10 +17,11 @@ import {
   toLogIndex,
   toTerm,
 } from "../types.ts";
+import { noteAnnounced } from "./follower-commit.ts";
 
 export function handleAppendEntries(node: NodeState, message: AppendEntries): void {
   followLeader(node, message.from);
-  const { prevLogIndex, prevLogTerm, entries } = message;
+  const { prevLogIndex, prevLogTerm, entries, durableIndex } = message;
   if (prevLogIndex < node.commitIndex) {
     // If the append starts below our commit index, just acknowledge that index: it must match.
     acknowledgeAppend(node, message.from, node.commitIndex);
@@ -34,8 +36,10 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
   const commitBefore = node.commitIndex;
   // Commit only up to the last new entry. Later entries may be another leader's (Figure 2).
   commitTo(node, lowerIndex(message.leaderCommit, lastNew));
-  // A commit notification needs no response: its entries were acknowledged when they arrived.
-  if (entries.length === 0 && node.commitIndex > commitBefore) return;
+  if (durableIndex !== undefined) noteAnnounced(node, lowerIndex(durableIndex, lastNew));
+  // A notification needs no response: its entries were acknowledged when they arrived.
+  const isNotification = durableIndex !== undefined || node.commitIndex > commitBefore;
+  if (entries.length === 0 && isNotification) return;
   acknowledgeAppend(node, message.from, lastNew);
 }
 
@@ -55,6 +59,7 @@ export function handleHeartbeat(node: NodeState, message: Heartbeat): void {
     to: message.from,
     term: node.currentTerm,
     readSequence: message.readSequence,
+    durableIndex: node.allowsFollowerCommit ? node.log.persistedIndex : undefined,
   });
 }
 

@@ -50,6 +50,6 @@ function sendHeartbeat(node: NodeState, leadership: Leadership, peer: PeerProgre
     to: peer.id,
     term: node.currentTerm,
     leaderCommit,
-    readSequence: leadership.readRound?.sequence ?? 0,
+    readSequence: leadership.readRounds.at(-1)?.sequence ?? 0,
   });
 }

@@ -4,8 +4,8 @@
  * leader may have renewed gets its full TTL again, so it can't expire early. A lease that is known
  * to be idle continues its countdown (checkpoints.ts), so it does expire.
  */
-import { type Command, type CommandResult, isParticipant } from "../../kv/index.ts";
-import type { RaftStatus } from "../../raft/index.ts";
+import { type Command, type CommandResult, holdsGuard, isParticipant } from "../../kv/index.ts";
+import type { RaftStatus, Witness } from "../../raft/index.ts";
 import type { LeaseCounts } from "../api.ts";
 import type { Applied, LeaseQuery, StateSummary } from "../ports.ts";
 import type { LeaseRow, StateReader } from "../state-reader.ts";
@@ -21,7 +21,7 @@ export interface LessorOptions {
   stalledMs(): number;
   status(): Pick<RaftStatus, "role" | "term">;
   /** Runs a ReadIndex, which confirms that this node still leads and has current state. */
-  confirm(): Promise<unknown>;
+  confirm(witness?: Witness): Promise<unknown>;
   propose(command: Command): Promise<CommandResult>;
   /** Reports whether the disk has space to delete keys. Leases don't expire without it. */
   takesExpiry(): boolean;
@@ -113,18 +113,24 @@ export class Lessor {
 
   /**
    * Renews leases, or only reports their remaining time.
+   * @param witness the follower that has sent the queries
    * @returns each lease's remaining ms (0 if it doesn't exist), or null if this node doesn't lead
    */
-  async respond(queries: readonly LeaseQuery[]): Promise<readonly number[] | null> {
+  async respond(
+    queries: readonly LeaseQuery[],
+    witness?: Witness,
+  ): Promise<readonly number[] | null> {
     const tenure = this.#present();
     if (tenure === null) return null;
     // A process that was paused may wrongly believe that it's still the leader.
-    await this.#options.confirm();
+    await this.#options.confirm(witness);
     if (this.#present() !== tenure) return null;
     const { timers, checkpoints } = tenure;
     timers.advance(this.#options.monotonicMs());
     const renewed: bigint[] = [];
-    const remaining = queries.map(({ lease, renews }) => {
+    const remaining = queries.map(({ lease, renews, grantedAt }) => {
+      if (grantedAt !== undefined && !holdsGuard(this.#options.reader.lease(lease), grantedAt))
+        return 0;
       if (!timers.has(lease)) this.#loadOne(tenure, lease);
       if (!renews) return timers.remainingMs(lease);
       const remainingMs = timers.renew(lease);

@@ -24,6 +24,7 @@ function requestsOf(own: "leader" | "follower"): {
     takesExpiry: () => true,
   });
   const requests = new LeaseRequests({
+    sendsTerm: () => false,
     requestsMax: 3,
     origin: 100,
     lessor,

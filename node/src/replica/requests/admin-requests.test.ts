@@ -41,7 +41,7 @@ function appendOnLeader(requests: AdminRequests, index: number): Promise<unknown
   const [input] = requests.route(LEADING, 0);
   assert.equal(input?.type, "changeMembership");
   const id = input.type === "changeMembership" ? input.id : -1;
-  requests.accepted(appended({ id, index: at(index), term: term(3) }), at(0));
+  requests.accepted(appended({ id, index: at(index), term: term(3) }), { appliedIndex: at(0) });
   return promise;
 }
 
@@ -120,7 +120,7 @@ test("a forwarded admin request gets its response once its entry is applied", ()
   const input = requests.receive(node(3), 77, remove);
   assert.ok(input.type === "changeMembership");
   const acceptance: Acceptance = { id: input.id, index: at(4), term: term(1) };
-  requests.accepted(appended(acceptance), at(0));
+  requests.accepted(appended(acceptance), { appliedIndex: at(0) });
   assert.deepEqual(sent, []);
   requests.applied(appliedUpTo(4), () => true);
   const outcome = { type: "done", index: at(4) };
@@ -132,7 +132,7 @@ test("a leadership transfer completes when another leader is known", async () =>
   const promise = requests.add(transfer, deadlineAt(1000));
   const [input] = requests.route(LEADING, 0);
   assert.ok(input?.type === "transferLeadership");
-  requests.accepted(transferred(input.id), at(3));
+  requests.accepted(transferred(input.id), { appliedIndex: at(3) });
   assert.equal(await endOf(promise), 3);
 });
 

@@ -3,14 +3,7 @@
  * administrative requests. The driver calls all kinds at the same points, and knows nothing else
  * about how they wait.
  */
-import type {
-  Acceptance,
-  Effects,
-  Input,
-  LogIndex,
-  RaftStatus,
-  Rejection,
-} from "../../raft/index.ts";
+import type { Acceptance, Effects, Input, RaftStatus, Rejection } from "../../raft/index.ts";
 import type { ReplicaErrorCode } from "../api.ts";
 import type { Applied, StateSummary } from "../ports.ts";
 
@@ -57,7 +50,7 @@ export interface PendingRequests {
    */
   route(status: RaftStatus, nowMs: number): readonly Input[];
   /** Reports the requests that the Raft core has just accepted. Unknown IDs are ignored. */
-  accepted(accepted: Accepted, appliedIndex: LogIndex): void;
+  accepted(accepted: Accepted, state: StateSummary): void;
   /** Handles the requests that the Raft core rejected in a step. Ignores IDs it doesn't track. */
   rejected(rejections: readonly Rejection[]): void;
   /** Called after this node has applied a batch of entries. */

@@ -3,7 +3,14 @@
  * between two steps share one barrier. A barrier that a leader change drops is requested again,
  * which is safe because a read has no effect.
  */
-import type { Input, LogIndex, RaftStatus, Rejection } from "../../raft/index.ts";
+import {
+  type Input,
+  type LogIndex,
+  type RaftStatus,
+  type ReadGrant,
+  type Rejection,
+  toLogIndex,
+} from "../../raft/index.ts";
 import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
 import type { Deadline } from "../deadline.ts";
 import type { Applied, StateSummary } from "../ports.ts";
@@ -12,9 +19,15 @@ import type { Accepted, PendingRequests } from "./pending-requests.ts";
 import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";
 
 /** A ReadIndex result: every write acknowledged before `askedAtMs` is in the log up to `index`. */
-export interface Confirmation {
+export interface Confirmation extends Omit<ReadGrant, "id"> {
   readonly askedAtMs: number;
-  readonly index: LogIndex;
+}
+
+type Position = Pick<StateSummary, "appliedIndex" | "appliedTerm">;
+
+/** A later leader may have a shorter log. Its first entry follows all that was ever committed. */
+function isReached({ index, term }: Omit<ReadGrant, "id">, at: Position): boolean {
+  return index <= at.appliedIndex || term < at.appliedTerm;
 }
 
 /**
@@ -44,11 +57,11 @@ export class DataAge {
     this.#pending.push(confirmation);
   }
 
-  applied(appliedIndex: LogIndex): void {
+  applied(position: Position): void {
     if (this.#pending.length === 0) return;
     const later: Confirmation[] = [];
     for (const confirmation of this.#pending) {
-      if (confirmation.index > appliedIndex) later.push(confirmation);
+      if (!isReached(confirmation, position)) later.push(confirmation);
       else this.#raise(confirmation.askedAtMs);
     }
     this.#pending = later;
@@ -76,8 +89,7 @@ interface Asked {
   readonly waiters: readonly PendingRead[];
 }
 
-interface Granted {
-  readonly index: LogIndex;
+interface Granted extends Omit<ReadGrant, "id"> {
   readonly waiters: readonly PendingRead[];
 }
 
@@ -126,6 +138,15 @@ export class ReadBarriers implements PendingRequests {
     });
   }
 
+  /** Waits for a read index that is already confirmed. It says nothing about the data's age. */
+  reach(grant: Omit<ReadGrant, "id">, position: Position, deadline: Deadline): Promise<LogIndex> {
+    this.#waiting += 1;
+    return new Promise((resolve, reject) => {
+      this.#granted.push({ ...grant, waiters: [{ deadline, resolve, reject, done: false }] });
+      this.#serve(position);
+    });
+  }
+
   /** Requests one ReadIndex for all reads that have arrived since the previous request. */
   route(_status: RaftStatus, nowMs: number): readonly Input[] {
     if (this.#joining.length === 0 || this.#retryAtNextTick) return [];
@@ -134,15 +155,15 @@ export class ReadBarriers implements PendingRequests {
     return [{ type: "readIndex", id: toRequestId("read", count) }];
   }
 
-  accepted({ reads }: Accepted, appliedIndex: LogIndex): void {
-    for (const { id, index } of reads) {
+  accepted({ reads }: Accepted, position: Position): void {
+    for (const { id, index, term } of reads) {
       const asked = this.#asked.take(requestCount(id));
       if (asked === undefined) continue;
-      this.#granted.push({ index, waiters: asked.waiters });
+      this.#granted.push({ index, term, waiters: asked.waiters });
       this.confirmedAtMs = Math.max(this.confirmedAtMs, asked.askedAtMs);
-      this.#age.confirmed({ askedAtMs: asked.askedAtMs, index });
+      this.#age.confirmed({ askedAtMs: asked.askedAtMs, index, term });
     }
-    this.#serve(appliedIndex);
+    this.#serve(position);
   }
 
   /** Retries, at the next tick, the reads whose ReadIndex request the Raft core rejected. */
@@ -156,11 +177,11 @@ export class ReadBarriers implements PendingRequests {
   }
 
   applied({ summary }: Applied): void {
-    this.#serve(summary.appliedIndex);
+    this.#serve(summary);
   }
 
   replaced(summary: StateSummary): void {
-    this.#serve(summary.appliedIndex);
+    this.#serve(summary);
   }
 
   /** Fails reads whose deadline has passed, and allows dropped barriers to be requested again. */
@@ -189,13 +210,14 @@ export class ReadBarriers implements PendingRequests {
   }
 
   /** Releases the waiting linearizable reads whose read index has now been applied. */
-  #serve(appliedIndex: LogIndex): void {
-    this.#age.applied(appliedIndex);
+  #serve(position: Position): void {
+    this.#age.applied(position);
     if (this.#granted.length === 0) return;
     const later: Granted[] = [];
     for (const granted of this.#granted) {
-      if (granted.index > appliedIndex) later.push(granted);
-      else for (const waiter of granted.waiters) this.#resolve(waiter, granted.index);
+      const index = toLogIndex(Math.min(granted.index, position.appliedIndex));
+      if (!isReached(granted, position)) later.push(granted);
+      else for (const waiter of granted.waiters) this.#resolve(waiter, index);
     }
     this.#granted = later;
   }

@@ -143,9 +143,10 @@ export class Proposer {
       });
       const { result, isRepeated } = proposed;
       release(result.type === "failed" ? "rejected" : "applied");
-      // Retry after a conflict with another write. A transaction's caller does its own retries.
+      // Retry after a conflict with another write. The caller rebuilds a transaction or a guard.
+      if (command.type === "transaction" || "leaseGuards" in command) return proposed;
       const isOutdated = result.type === "failed" && result.code === "CONFLICT" && !isRepeated;
-      if (!isOutdated || growthMax === undefined || command.type === "transaction") return proposed;
+      if (!isOutdated || growthMax === undefined) return proposed;
       if (attempts >= ATTEMPTS_MAX || port.context.deadline.hasPassed) return proposed;
     }
   }

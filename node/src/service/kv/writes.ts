@@ -13,7 +13,6 @@ import type {
 import type { ReadFailure } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyRange, Permission } from "../authorization.ts";
-import type { LeaseUse } from "../lease/rights.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
@@ -138,6 +137,12 @@ const DETAILS = {
   IMPORT_CONFLICT: "another import or another client has written to the store",
   DUPLICATE_KEY: "two operations name the same key",
 } as const;
+
+/** A lease that a request uses, and the key that the request attaches to it, if any. */
+export interface LeaseUse {
+  readonly lease: bigint;
+  readonly key?: Uint8Array;
+}
 
 /**
  * Converts a failure of the state machine or the reader to its API error.

@@ -3,6 +3,8 @@
  * type is the frame's type byte; a decoder reads its body to the last byte or rejects it.
  */
 import {
+  addedBeforeFlag,
+  addedLast,
   ByteReader,
   big64,
   bytes,
@@ -106,7 +108,11 @@ const bodies = variants<Exclude<PeerMessage, { readonly type: "raft" }>, "type">
     sequences: list(u64),
   },
   announcement: { announcement },
-  leaseRequest: { requestId: u64, queries: list(struct({ lease: big64, renews: flag })) },
+  leaseRequest: {
+    requestId: u64,
+    queries: list(struct({ lease: big64, grantedAt: addedBeforeFlag(u64), renews: flag })),
+    term: addedLast(term),
+  },
   leaseResponse: { requestId: u64, remainingMs: or(list(u64), null) },
   adminRequest: { requestId: u64, request },
   adminResponse: { requestId: u64, outcome },
@@ -118,8 +124,8 @@ const bodies = variants<Exclude<PeerMessage, { readonly type: "raft" }>, "type">
 
 /** The encoded size of a forwarded proposal's sequence, expiry and data length. */
 const PROPOSAL_HEADER_BYTES = 20;
-/** The encoded size of a lease query: the lease ID and the kind of query. */
-const LEASE_QUERY_BYTES = 9;
+/** The encoded size of a lease query: the lease ID, a guard and the kind of query. */
+const LEASE_QUERY_BYTES = 18;
 
 /** Estimates the bytes that a message takes in a queue, without encoding it. */
 export function queuedBytes(message: PeerMessage): number {

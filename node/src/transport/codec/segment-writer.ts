@@ -18,9 +18,9 @@ export class SegmentWriter {
     return this.#fields;
   }
 
-  /** Allocates space for all items, each with `fieldBytes` of fields, to avoid regrowing. */
+  /** Allocates space for all items, each with `fieldBytes` of fields, and a short trailer. */
   expect(items: readonly { readonly data: Uint8Array }[], fieldBytes: number): this {
-    let bytes = this.#fields.length + items.length * fieldBytes;
+    let bytes = this.#fields.length + (items.length + 1) * fieldBytes;
     for (const { data } of items) if (data.length <= INLINE_BYTES_MAX) bytes += data.length;
     if (bytes > CAPACITY) this.#fields = new ByteWriter(bytes, "pooled").raw(this.#fields.finish());
     return this;

@@ -153,6 +153,7 @@ const raftBodies: { readonly [Type in Message["type"]]: () => Body<Type> } = {
       prevLogTerm: () => prevLogTerm,
       entries: () => list(entry),
       leaderCommit: index,
+      durableIndex: () => pick(undefined, index()),
     });
   },
   appendEntriesResponse: () =>
@@ -164,7 +165,11 @@ const raftBodies: { readonly [Type in Message["type"]]: () => Body<Type> } = {
       conflictTerm: term,
     }),
   heartbeat: () => make<Body<"heartbeat">>({ leaderCommit: index, readSequence: count }),
-  heartbeatResponse: () => make<Body<"heartbeatResponse">>({ readSequence: count }),
+  heartbeatResponse: () =>
+    make<Body<"heartbeatResponse">>({
+      readSequence: count,
+      durableIndex: () => pick(undefined, index()),
+    }),
   installSnapshot: () => make<Body<"installSnapshot">>({ snapshot }),
   timeoutNow: () => ({}),
   readIndexRequest: () => make<Body<"readIndexRequest">>({ batch: count }),
@@ -249,7 +254,12 @@ const others: { readonly [Type in Rest]: () => PeerMessage } = {
   leaseRequest: () => ({
     type: "leaseRequest",
     requestId: count(),
-    queries: list(() => ({ lease: BigInt(count()) << 11n, renews: flag() })),
+    queries: list(() => ({
+      lease: BigInt(count()) << 11n,
+      renews: flag(),
+      ...(flag() && { grantedAt: count() }),
+    })),
+    ...(flag() && { term: term() }),
   }),
   leaseResponse: () => ({
     type: "leaseResponse",

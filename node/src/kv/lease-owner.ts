@@ -1,6 +1,5 @@
 /** Encodes and decodes `Lease.owner`: the creator's name, namespace and writable prefixes. */
-import { hash } from "node:crypto";
-import { creatorOf, KeySet, withCreator } from "../../kv/index.ts";
+import { KeySet } from "./key-set.ts";
 
 /** Separates the prefixes from the name in a lease's owner string. No Latin-1 prefix has it. */
 const SEPARATOR = "\u241e";
@@ -17,10 +16,31 @@ export interface Owner {
   readonly namespace?: string | undefined;
 }
 
-/** @param client the `clientKey` of the client whose lease limit this lease counts against */
-export function encodeOwner({ writable, name, namespace }: Owner, client: string): string {
+/** The first character of a lease's owner string if a hash of the creating client follows. */
+const CREATOR_MARK = "\u2401";
+const CREATOR_CHARS = 12;
+
+/**
+ * Builds a lease's owner string.
+ * @param creator a hash of the client, 12 characters or more
+ */
+export function withCreator(creator: string, description: string): string {
+  return `${CREATOR_MARK}${creator.slice(0, CREATOR_CHARS)}${description}`;
+}
+
+/** Splits a lease's owner string into the creating client's hash, if any, and a description. */
+export function creatorOf(owner: string): {
+  readonly creator: string | null;
+  readonly description: string;
+} {
+  if (!owner.startsWith(CREATOR_MARK)) return { creator: null, description: owner };
+  const end = CREATOR_MARK.length + CREATOR_CHARS;
+  return { creator: owner.slice(CREATOR_MARK.length, end), description: owner.slice(end) };
+}
+
+/** @param creator a hash of the client whose lease limit this lease counts against */
+export function encodeOwner({ writable, name, namespace }: Owner, creator: string): string {
   const shortName = name.slice(0, NAME_CHARS_MAX).toWellFormed();
-  const creator = hash("sha256", client, "base64");
   const scope = namespace === undefined ? "" : marked(namespace);
   return withCreator(creator, `${scope}${writable.encode()}${SEPARATOR}${shortName}`);
 }

@@ -7,15 +7,9 @@
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
 
-import type { KeySet } from "../../kv/index.ts";
-import type { LeaseRow } from "../../replica/index.ts";
-import { decodeOwner } from "./owner.ts";
-
-/** A lease that a request uses, and the key that the request attaches to it, if any. */
-export interface LeaseUse {
-  readonly lease: bigint;
-  readonly key?: Uint8Array;
-}
+import type { KeySet } from "./key-set.ts";
+import { decodeOwner } from "./lease-owner.ts";
+import type { Lease, StoredLease } from "./types.ts";
 
 export type KeysLocation = "none" | "inside" | "outside";
 
@@ -49,7 +43,7 @@ export async function locateKeys(
  */
 export async function findDenial(
   port: { locateKeys(id: bigint, set: KeySet): Promise<KeysLocation> },
-  lease: LeaseRow,
+  lease: Lease & { readonly id: bigint },
   { writable, attached }: { readonly writable: KeySet; readonly attached: readonly Uint8Array[] },
 ): Promise<string | null> {
   if (writable.hasAllKeys) return null;
@@ -67,3 +61,11 @@ export async function findDenial(
 }
 
 export const NEEDS_ALL_KEYS = 'it needs "write" on all keys of the lease';
+
+/** Whether a lease is still the grant that a guard names, and confined. */
+export function holdsGuard(
+  lease: Omit<StoredLease, "keyBytes"> | undefined,
+  grantedAt: number,
+): boolean {
+  return lease?.grantedAt === grantedAt && lease.isConfined === true && lease.hosts === undefined;
+}
