@@ -20,13 +20,14 @@ import { floodPart } from "./compare/parts/flood.ts";
 import { buildGoClient, goClientPart } from "./compare/parts/go-client.ts";
 import { millionPart } from "./compare/parts/million.ts";
 import { shardsPart } from "./compare/parts/shards.ts";
+import { zonesPart } from "./compare/parts/zones.ts";
 import { commitMeasured, publish, publishChart } from "./compare/publish.ts";
 import { FULL, QUICK } from "./compare/sizes.ts";
 
 const { values: flags } = parseArgs({
   options: {
     /** The benchmarks to run, separated by commas, or `all`. */
-    only: { type: "string", default: "go" },
+    only: { type: "string", default: "go,zones" },
     quick: { type: "boolean", default: false },
     write: { type: "boolean", default: false },
     directory: { type: "string", default: tmpdir() },
@@ -41,6 +42,7 @@ function say(text: string): void {
 
 const parts: readonly Part[] = [
   goClientPart,
+  zonesPart,
   millionPart,
   deletePart,
   failoverPart,

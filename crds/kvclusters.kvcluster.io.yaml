@@ -1896,6 +1896,17 @@ spec:
                           minimum: 0
                           maximum: 255
                           format: int32
+                        preferredZones:
+                          type: array
+                          description: Zones for the leader, the most preferred first. Without any, each shard prefers the
+                            zone of shard 0's leader; `*` turns that off. Needs Kubernetes 1.35.
+                          maxItems: 16
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: Name of a zone.
+                            minLength: 1
+                            maxLength: 63
                     auth:
                       type: object
                       description: Tokens.

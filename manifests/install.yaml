@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart eacc8f3a9478747fc262074a314dcd6c
+# chart 8997cc46921c5117c47259617430d85b
 ---
 apiVersion: v1
 kind: Namespace
@@ -2058,6 +2058,16 @@ spec:
                           minimum: 0
                           maximum: 255
                           format: int32
+                        preferredZones:
+                          type: array
+                          description: Zones for the leader, the most preferred first. Without any, each shard prefers the zone of shard 0's leader; `*` turns that off. Needs Kubernetes 1.35.
+                          maxItems: 16
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: Name of a zone.
+                            minLength: 1
+                            maxLength: 63
                     auth:
                       type: object
                       description: Tokens.

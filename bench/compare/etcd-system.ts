@@ -37,6 +37,8 @@ interface Installation {
   /** The members' certificate files, or null to run without TLS. */
   readonly tls: TlsFiles | null;
   readonly portOffset: number;
+  /** The URLs at which the members reach each other, if not their listeners'. */
+  readonly advertised?: readonly string[];
 }
 
 function urlsOf({ tls, portOffset }: Installation): { client: string[]; peer: string[] } {
@@ -56,15 +58,15 @@ function tlsArguments({ caFile, certFile, keyFile }: TlsFiles): string[] {
 
 function memberArguments(installation: Installation, member: number): string[] {
   const { client, peer } = urlsOf(installation);
-  const { directory, tls } = installation;
+  const { directory, tls, advertised = peer } = installation;
   const name = nameOf(member);
   return [
     ...["--name", name, "--data-dir", join(directory, name)],
     ...["--listen-client-urls", client[member] ?? ""],
     ...["--advertise-client-urls", client[member] ?? ""],
     ...["--listen-peer-urls", peer[member] ?? ""],
-    ...["--initial-advertise-peer-urls", peer[member] ?? ""],
-    ...["--initial-cluster", peer.map((url, at) => `${nameOf(at)}=${url}`).join(",")],
+    ...["--initial-advertise-peer-urls", advertised[member] ?? ""],
+    ...["--initial-cluster", advertised.map((url, at) => `${nameOf(at)}=${url}`).join(",")],
     ...["--initial-cluster-state", "new", "--log-level", "warn"],
     // Raises etcd's quota, because a benchmark would exceed the default of 2 GiB.
     ...["--quota-backend-bytes", String(8 * 1024 ** 3)],
@@ -117,17 +119,22 @@ interface EtcdChoice {
   readonly isSecure: boolean;
   /** An offset for every port, so that several clusters can run at once. Each needs three. */
   readonly portOffset?: number;
+  /** Puts a proxy before a member's peer port. Both addresses are `host:port`. */
+  readonly proxy?: (address: string) => Promise<string>;
 }
 
 export async function startEtcd(
   binary: string,
   directory: string,
-  { isSecure, portOffset = 0 }: EtcdChoice,
+  { isSecure, portOffset = 0, proxy = async (address) => address }: EtcdChoice,
 ): Promise<RunningSystem> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const tls = isSecure ? await createTlsFiles(directory) : null;
   if (tls !== null) trustCa(tls.caFile);
-  const installation: Installation = { binary, directory, tls, portOffset };
+  const direct = { binary, directory, tls, portOffset };
+  const peers = urlsOf(direct).peer.map((url) => new URL(url));
+  const proxied = peers.map(async ({ protocol, host }) => `${protocol}//${await proxy(host)}`);
+  const installation: Installation = { ...direct, advertised: await Promise.all(proxied) };
   const urls = urlsOf(installation).client;
   const members = MEMBERS.map((_, member) => spawnMember(installation, member));
   const stop = async (): Promise<void> => {

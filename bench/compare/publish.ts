@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 const DOCS = fileURLToPath(new URL("../../docs/", import.meta.url));
 
 function documentOf(name: string): string {
-  return `${DOCS}${name === "go" ? "" : "reports/"}benchmarks.md`;
+  return `${DOCS}${["go", "zones"].includes(name) ? "" : "reports/"}benchmarks.md`;
 }
 
 export function publishChart(name: string, svg: string): void {

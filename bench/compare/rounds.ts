@@ -1,13 +1,12 @@
 /** Runs the same load on KVCluster and etcd in alternating rounds. */
 import type { Both } from "./bench-context.ts";
-import type { RunningSystem } from "./running-system.ts";
 
-export interface RoundsOptions<T> {
+export interface RoundsOptions<T, System> {
   /** The number of rounds for each store. */
   readonly rounds: number;
   /** Returns the value by which rounds are sorted to find the median. */
   readonly by: (one: T) => number;
-  readonly measure: (running: RunningSystem) => Promise<T>;
+  readonly measure: (running: System) => Promise<T>;
 }
 
 /**
@@ -22,9 +21,9 @@ export function medianRound<T>(rounds: readonly T[], by: (one: T) => number): T 
 }
 
 /** Measures both stores, alternating which runs first, and returns each store's median round. */
-export async function inRounds<T>(
-  { kvcluster, etcd }: Both<RunningSystem>,
-  { rounds, by, measure }: RoundsOptions<T>,
+export async function inRounds<T, System>(
+  { kvcluster, etcd }: Both<System>,
+  { rounds, by, measure }: RoundsOptions<T, System>,
 ): Promise<Both<T>> {
   const ours: T[] = [];
   const theirs: T[] = [];

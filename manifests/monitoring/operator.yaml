@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart eacc8f3a9478747fc262074a314dcd6c
+# chart 8997cc46921c5117c47259617430d85b
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -95,8 +95,8 @@ export function addedLast<T>(format: Format<T>): Format<T | undefined> {
   };
 }
 
-/** Like `addedLast`, for a field before a `flag` or an `or`. It starts with a byte that they can't. */
-export function addedBeforeFlag<T>(format: Format<T>): Format<T | undefined> {
+/** Like `addedLast`, for a field before a `flag`, an `or` or a short `text`. None starts with a 2. */
+export function addedBefore<T>(format: Format<T>): Format<T | undefined> {
   const marker = 2;
   const marked = versioned(marker, format);
   return {

@@ -3,7 +3,7 @@
 export { ByteReader, DecodeError, NewerVersionError } from "./byte-reader.ts";
 export { ByteWriter } from "./byte-writer.ts";
 export {
-  addedBeforeFlag,
+  addedBefore,
   addedLast,
   big64,
   bytes,

@@ -376,6 +376,19 @@ const replicaSchema = section({
       "during an upgrade, so that you can still go back. 0 means no limit.",
     { min: 0, max: 255, default: 0, unit: "count" },
   ),
+  zone: text(
+    "This node's zone. The operator passes its pod's zone in the variable `KV_POD_ZONE`.",
+    { default: "" },
+  ),
+  preferredZones: Type.Array(Type.String({ minLength: 1, maxLength: 63 }), {
+    description:
+      "Zones for the leader, the most preferred first. Give all nodes the same list. Without one, " +
+      "each shard prefers the zone of shard 0's leader. Use JSON in a variable or a flag.",
+    maxItems: 16,
+    default: [],
+    unit: "",
+    reloads: false,
+  }),
 });
 
 const logSchema = section({

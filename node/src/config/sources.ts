@@ -120,7 +120,9 @@ const SERVICE_LINK =
 export function fromEnvironment(env: Readonly<Record<string, string | undefined>>): SourceResult {
   const given: Given[] = [];
   const problems: string[] = [];
-  for (const [variable, value] of Object.entries(env)) {
+  // The operator can't use the setting's own variable, which a node of 0.1.0 would reject.
+  const defaults = { [toVariable("replica.zone")]: env["KV_POD_ZONE"] || undefined };
+  for (const [variable, value] of Object.entries({ ...defaults, ...env })) {
     if (!variable.startsWith(VARIABLE_PREFIX) || value === undefined) continue;
     if (variable === configVariable || SERVICE_LINK.test(variable)) continue;
     const setting = settingOfVariable(variable);

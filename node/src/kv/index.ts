@@ -156,10 +156,12 @@ export { ENCODED_CHARS_MAX, KeySet } from "./key-set.ts";
 export { creatorOf, decodeOwner, encodeOwner, isCreatedIn, withCreator } from "./lease-owner.ts";
 export {
   findDenial,
+  guardsOf,
   holdsGuard,
   type KeysLocation,
   locateKeys,
   NEEDS_ALL_KEYS,
+  withoutGuards,
 } from "./lease-rights.ts";
 export { nothingToReencrypt, withValue } from "./reencryption.ts";
 export {

@@ -45,10 +45,15 @@ export function encodeOwner({ writable, name, namespace }: Owner, creator: strin
   return withCreator(creator, `${scope}${writable.encode()}${SEPARATOR}${shortName}`);
 }
 
+/** The last result of `decodeOwner`, since a batch may attach thousands of keys to one lease. */
+let last: { readonly text: string; readonly owner: Owner } | undefined;
+
 export function decodeOwner(text: string): Omit<Owner, "namespace"> {
+  if (last?.text === text) return last.owner;
   const [access = "", ...name] = creatorOf(text).description.split(SEPARATOR);
   const prefixes = access.slice(access.lastIndexOf(NAMESPACE_MARK) + 1);
-  return { writable: KeySet.decode(prefixes), name: name.join(SEPARATOR) };
+  last = { text, owner: { writable: KeySet.decode(prefixes), name: name.join(SEPARATOR) } };
+  return last.owner;
 }
 
 /** Whether a client of the namespace with this ID created the lease with this owner. */

@@ -9,7 +9,7 @@
 
 import type { KeySet } from "./key-set.ts";
 import { decodeOwner } from "./lease-owner.ts";
-import type { Lease, StoredLease } from "./types.ts";
+import type { Command, Lease, LeaseRef, StoredLease } from "./types.ts";
 
 export type KeysLocation = "none" | "inside" | "outside";
 
@@ -67,5 +67,18 @@ export function holdsGuard(
   lease: Omit<StoredLease, "keyBytes"> | undefined,
   grantedAt: number,
 ): boolean {
-  return lease?.grantedAt === grantedAt && lease.isConfined === true && lease.hosts === undefined;
+  return lease?.grantedAt === grantedAt && lease.isConfined === true;
+}
+
+/** Returns the guards of a write, if it has any. */
+export function guardsOf(command: Command): readonly LeaseRef[] | undefined {
+  const write = command.type === "idempotent" ? command.command : command;
+  return "leaseGuards" in write ? write.leaseGuards : undefined;
+}
+
+/** Removes a write's guards, once shard 0 has checked them. */
+export function withoutGuards(command: Command): Command {
+  const none = { leaseGuards: undefined };
+  if (command.type !== "idempotent") return { ...command, ...none };
+  return { ...command, command: { ...command.command, ...none } };
 }

@@ -111,8 +111,8 @@ export interface StoredLease extends Lease {
   /** The other shards that may have keys of shard 0's lease. A guest has only its own entry. */
   readonly hosts?: readonly LeaseHost[];
   /**
-   * Whether its creator could write every key that this shard has ever attached to it. Unknown if
-   * it was granted in a sharded store, or before feature version 2.
+   * Whether its creator could write every key that it ever had, and its hosts' whole prefixes.
+   * Unknown for a guest, or if it was granted before feature version 2.
    */
   readonly isConfined?: boolean;
 }

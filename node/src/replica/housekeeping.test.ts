@@ -73,6 +73,8 @@ function createBench(historyKeptMs = 0) {
       });
     },
     betterConnected: () => [],
+    placementOf: () => undefined,
+    onPreferredZone: () => {},
     handOver: () => {
       world.handOvers += 1;
       return Promise.resolve();

@@ -1,10 +1,12 @@
 /**
  * A node's periodic background work. At each tick it trims the log. The leader also checks the
- * replicas for corruption, compacts the history, and hands over if it can't do its work.
+ * replicas for corruption, compacts the history, and hands over if another should lead.
  */
+
 import { type Command, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Progress, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckOptions } from "./checks/hash-check.ts";
+import { LeaderPlacement, type PlacementFacts } from "./leader-placement.ts";
 import type { StateSummary, Storage } from "./ports.ts";
 import { RevisionTimes } from "./revision-times.ts";
 import {
@@ -40,6 +42,8 @@ export interface HousekeepingOptions extends HashCheckOptions {
   compacted(at: { readonly index: LogIndex; readonly term: Term }): void;
   /** See `OtherShards.betterConnected`. */
   betterConnected(): readonly string[];
+  placementOf: PlacementFacts["placementOf"];
+  onPreferredZone(zone: string): void;
   /**
    * Transfers leadership.
    * @param target null for the most caught-up voter
@@ -49,6 +53,7 @@ export interface HousekeepingOptions extends HashCheckOptions {
 
 /** How often the history's size is checked. Large values can fill a disk within a minute. */
 const HISTORY_SIZE_CHECK_MS = 1000;
+const PLACEMENT_CHECK_MS = 1000;
 
 /** A task that starts at most every `intervalMs` (0: never) and never overlaps itself. */
 class Chore {
@@ -91,6 +96,8 @@ export class Housekeeping {
   readonly #historyCheck: Chore;
   readonly #historySizeCheck: Chore;
   readonly #handOver: Chore;
+  readonly #placementCheck: Chore;
+  readonly #placement = new LeaderPlacement();
   readonly #catchingUp: CatchingUp;
   readonly #revisionTimes: RevisionTimes;
   #trimming = false;
@@ -110,6 +117,7 @@ export class Housekeeping {
     this.#historyCheck = new Chore(limits.historyCheckMs, nowMs);
     this.#historySizeCheck = new Chore(HISTORY_SIZE_CHECK_MS, nowMs);
     this.#handOver = new Chore(limits.diskStallMs, nowMs);
+    this.#placementCheck = new Chore(PLACEMENT_CHECK_MS, nowMs);
     this.#catchingUp = new CatchingUp(limits.logEntriesKept);
     this.#revisionTimes = new RevisionTimes(limits.historyKeptMs);
   }
@@ -121,6 +129,7 @@ export class Housekeeping {
       this.#historyCheck,
       this.#historySizeCheck,
       this.#handOver,
+      this.#placementCheck,
     ];
     return chores.reduce((sum, { failures }) => sum + failures, 0);
   }
@@ -144,6 +153,16 @@ export class Housekeeping {
     if (this.#historyCheck.isDue(nowMs)) this.#compactHistory(nowMs);
     if (this.#historySizeCheck.isDue(nowMs)) this.#shrinkHistory(nowMs);
     this.#handOverIfBlocked(nowMs);
+    if (this.#placementCheck.isDue(nowMs))
+      this.#placementCheck.begin(nowMs, this.#placeLeader(nowMs));
+  }
+
+  async #placeLeader(nowMs: number): Promise<void> {
+    const { placementOf } = this.#options;
+    const target = this.#placement.choose({ nowMs, status: this.#options.status(), placementOf });
+    if (target === null) return;
+    this.#options.onPreferredZone(placementOf(target)?.zone ?? "");
+    await this.#options.handOver(target);
   }
 
   #trim(): void {

@@ -55,6 +55,7 @@ export type {
   OtherShards,
   PeerMessage,
   PendingChange,
+  Placement,
   PrefixObserver,
   PrefixUsage,
   ProposalResult,

@@ -33,6 +33,9 @@ export interface ReplicaOptions {
   readonly hashCheckMs: number;
   /** Highest feature version that this node lets the cluster switch to. 0 means no limit. */
   readonly featureVersionMax?: number;
+  /** This member's zone, and those that it prefers for its leader. Both may be empty. */
+  readonly zone?: string;
+  readonly preferredZones?: readonly string[];
   /** The leader transfers leadership if its disk or a shard blocks it for this long, in ms. */
   readonly diskStallMs: number;
   /** Number of revisions to keep. The leader compacts older ones; 0 disables that. */

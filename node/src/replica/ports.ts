@@ -328,6 +328,18 @@ export interface Announcement {
   readonly activeKey: SealingKey | null;
   /** IDs of all encryption keys that the node may need besides the active one. */
   readonly olderKeys: readonly string[];
+  /** Absent unless the node prefers some zone for its leader. */
+  readonly placement?: Placement | undefined;
+}
+
+/** Where a member runs, and where it wants its leader. */
+export interface Placement {
+  /** Empty if it's unknown. */
+  readonly zone: string;
+  /** The most preferred zone comes first. */
+  readonly preferredZones: readonly string[];
+  /** Whether it could lead: it's ready, its disk works and has space, and it reaches the shards. */
+  readonly isFit: boolean;
 }
 
 /** A change of the cluster settings that is waiting until all members support it. */
@@ -354,7 +366,7 @@ export interface LeaseQuery {
   readonly lease: bigint;
   /** Whether the query also resets the lease to its full TTL. */
   readonly renews: boolean;
-  /** If set, the lease counts as missing unless `holdsGuard`. Only for a store without sharding. */
+  /** If set, the lease counts as missing unless `holdsGuard`. */
   readonly grantedAt?: number;
 }
 
@@ -514,6 +526,8 @@ export interface ReplicaObserver {
   onDiverged(divergence: Divergence): void;
   /** Called, at most once, when this replica stops because its history lacks committed writes. */
   onRolledBack?(message: string): void;
+  /** Called when this leader starts to hand over to a member in a preferred zone. */
+  onPreferredZone?(zone: string): void;
   /** Called on the leader if the members' state hashes differ, or too few have reported one. */
   onHashesDiffer(comparison: HashComparison): void;
   /** Called on the leader when the set of members that block a cluster setting's change differs. */
@@ -555,4 +569,6 @@ export interface OtherShards {
   needOlderKeys(): boolean;
   /** Names the members in this shard that reach more of the store than this node does. */
   betterConnected(): readonly string[];
+  /** Returns the zone of shard 0's leader, if that is known and this is another shard. */
+  sequencerZone(): string | undefined;
 }

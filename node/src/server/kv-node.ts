@@ -525,6 +525,8 @@ export class KvNode implements NodeService {
         onRemoved: () => log.warn({ ...identity }, "removed from the cluster"),
         onDiverged: (divergence) => log.error(...describeDivergence(divergence)),
         onRolledBack: (message) => log.error(message),
+        onPreferredZone: (zone) =>
+          log.info({ zone }, "transferring leadership to a preferred zone"),
         onHashesDiffer: (comparison) => log.warn(...describeComparison(comparison)),
         onPendingChanges: (pending) => logPending(log, pending),
         onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),
@@ -596,6 +598,7 @@ export class KvNode implements NodeService {
       ...config.sharding,
       electionTimeoutMs: config.raft.electionTimeoutMs,
       featureVersionMax: config.replica.featureVersionMax,
+      zone: config.replica.zone,
       runtime,
       log,
       keys,

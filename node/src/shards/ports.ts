@@ -95,6 +95,8 @@ export interface ShardsOptions {
   readonly imbalanceMs: number;
   /** Highest feature version that this node lets the store switch to. 0 means no limit. */
   readonly featureVersionMax?: number;
+  /** This node's zone. */
+  readonly zone?: string;
   readonly runtime: Runtime;
   readonly network: ShardNetwork;
   readonly keys: SealingKeys;

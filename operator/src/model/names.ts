@@ -323,3 +323,6 @@ export function restorePodLabels(name: string): Readonly<Record<string, string>>
     "app.kubernetes.io/name": "kvcluster-restore",
   };
 }
+
+/** The label with the zone of a Kubernetes node, and of its pods. */
+export const ZONE_LABEL = "topology.kubernetes.io/zone";

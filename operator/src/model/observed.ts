@@ -50,6 +50,8 @@ export interface ObservedPod {
   readonly ip: string | null;
   /** The Kubernetes node that the pod runs on. */
   readonly nodeName: string | null;
+  /** That node's zone, if Kubernetes has labeled the pod with it. */
+  readonly zone?: string;
   readonly phase: "Pending" | "Running" | "Succeeded" | "Failed" | "Unknown";
   /** Whether the pod's Ready condition is true. */
   readonly isReady: boolean;

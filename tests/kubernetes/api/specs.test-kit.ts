@@ -141,7 +141,7 @@ export const fullSpec: JsonObject = {
       historyBytesMax: 1_073_741_824,
       oldKeyRetentionMs: 60_000,
     },
-    replica: { featureVersionMax: 1 },
+    replica: { featureVersionMax: 1, preferredZones: ["zone-a", "zone-b"] },
     auth: { loginLifetimeMs: 600_000, tokenLifetimeMaxMs: 86_400_000 },
     audit: {
       file: "/var/lib/kvcluster/audit.log",

@@ -8,6 +8,7 @@ import { ShardModel } from "../sharding/shard-model.test-kit.ts";
 import { Administrator } from "../simulator/administrator.test-kit.ts";
 import { Machine } from "../simulator/machine.test-kit.ts";
 import { type Nodes, ServiceNode } from "./node.test-kit.ts";
+import { zoneOf } from "./scenario.test-kit.ts";
 import type { World } from "./world.test-kit.ts";
 
 /** How wrong a wall clock may be. Tokens allow 30 s. */
@@ -44,6 +45,7 @@ export class ServiceCluster {
         name,
         clusterId,
         random: random.fork(name),
+        options: { ...scenario.options, zone: zoneOf(name) },
         archiving: null,
         storage: STORAGE,
         clockOriginMs: () => random.integer(0, random.pick([1000, 100_000_000])),

@@ -18,7 +18,7 @@ import { noKeys } from "../../../node/testing/replica/replica.ts";
 import type { Machine, UpperLayers } from "../simulator/machine.test-kit.ts";
 import type { NodeProcess } from "../simulator/process.test-kit.ts";
 import { MemoryAudit } from "./audit.test-kit.ts";
-import { configOf } from "./scenario.test-kit.ts";
+import { configOf, zoneOf } from "./scenario.test-kit.ts";
 import { createAuthorizer, QUOTAS } from "./users.test-kit.ts";
 import { sealer } from "./values.test-kit.ts";
 import type { World } from "./world.test-kit.ts";
@@ -93,6 +93,10 @@ export class ServiceNode implements UpperLayers {
     this.service.quotas.follow(QUOTAS);
     this.shards = shard < 0 ? null : this.#createShards(served);
     usage.attach(meter as Parameters<NodeUsage["attach"]>[0], this.shards);
+  }
+
+  get machine(): Machine {
+    return this.#options.machine;
   }
 
   get #replica(): Replica {
@@ -218,6 +222,7 @@ export class ServiceNode implements UpperLayers {
       ...served,
       shard,
       clusterId,
+      zone: zoneOf(nodeProcess.host),
       electionTimeoutMs: scenario.options.raft.electionTimeoutTicks * scenario.options.tickMs,
       imbalanceMs: 1000,
       runtime: this.runtime,

@@ -99,3 +99,8 @@ export function configOf(
     limits: { ...DEFAULTS.limits, memoryBudgetBytes, pageBytesMax: 2048, requestsInFlightMax: 16 },
   };
 }
+
+/** Each shard has one member in each of the zones `n1`, `n2` and `n3`. */
+export function zoneOf(host: string): string {
+  return host.slice(-2);
+}

@@ -118,12 +118,11 @@ export function applyGrant(
   }
   const granted = { ttlMs, owner, grantedAt: view.index, idleSinceMs: null };
   const isShared = isSharded(view.settings.sharding);
-  if (isShared) sink.grantLease(lease, { ...granted, grantRevision: view.revision });
-  else
-    sink.grantLease(
-      lease,
-      view.settings.featureVersion > 1 ? { ...granted, isConfined: true } : granted,
-    );
+  sink.grantLease(lease, {
+    ...granted,
+    ...(isShared && { grantRevision: view.revision }),
+    ...(view.settings.featureVersion > 1 && { isConfined: true }),
+  });
   return { type: "granted", revision: view.revision, lease };
 }
 

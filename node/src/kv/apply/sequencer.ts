@@ -2,7 +2,8 @@
  * Applies the commands of shard 0 as the sequencer: it hands out revisions, and decides everything
  * that must happen on several shards at one revision (docs/internals/sharding.md).
  */
-import { commonPrefix } from "../shard/intervals.ts";
+import { decodeOwner } from "../lease-owner.ts";
+import { commonPrefix, fromBound } from "../shard/intervals.ts";
 import { absentSince, appliedBy, participantOf } from "../shard/ledger.ts";
 import type {
   Absence,
@@ -99,6 +100,8 @@ export function applyAttach(
     const known = hosts.find((one) => one.shard === shard);
     const host = { shard, prefix: commonPrefix(prefix, known?.prefix ?? prefix), revision };
     sink.markLease(lease, { hosts: [...hosts.filter((one) => one !== known), host] });
+    if (stored.isConfined && !decodeOwner(stored.owner).writable.hasPrefix(fromBound(host.prefix)))
+      sink.markLease(lease, { isConfined: false });
     hosted.push({ lease, grantRevision, ...host });
   }
   const decision: Decision =

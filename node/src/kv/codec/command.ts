@@ -13,7 +13,7 @@
  */
 
 import {
-  addedBeforeFlag,
+  addedBefore,
   ByteReader,
   ByteWriter,
   big64,
@@ -62,7 +62,7 @@ const operations = list(union<PutOperation | DeleteOperation>({ put, delete: { k
 const limits = { keysMax: u32, bytesMax: u32 };
 const growthMax = or(list(struct<Growth>({ prefix: bytes, keys: u64, bytes: u64 })), undefined);
 const leases = list(struct<LeaseRef>({ lease: big64, grantedAt: u64 }));
-const leaseGuards = addedBeforeFlag(leases);
+const leaseGuards = addedBefore(leases);
 
 const retryable = {
   put: { ...put, condition, leaseGuards, growthMax },

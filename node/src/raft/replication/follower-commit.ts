@@ -17,6 +17,8 @@ const VOTERS_MAX = 3;
 export function durableIndexFor(node: NodeState, peer: PeerProgress): LogIndex | undefined {
   const { configurations, log } = node;
   if (!node.allowsFollowerCommit || peer.state !== "replicate") return undefined;
+  // Reads would depend on a silent follower, which may have committed what it was announced.
+  if (!isRecentlyActive(node, peer)) return undefined;
   if (configurations.index > node.commitIndex) return undefined;
   const { voters } = configurations;
   const isMajority =

@@ -17,6 +17,7 @@ import type {
   OtherShards,
   PeerMessage,
   PendingChange,
+  Placement,
   SealingKeys,
   StateSummary,
 } from "../ports.ts";
@@ -29,6 +30,7 @@ export interface AgreementOptions {
   readonly otherShards?: OtherShards | undefined;
   /** Minimum ms between a node's announcements, and between the leader's settings updates. */
   readonly intervalMs: number;
+  placement?(): Placement | undefined;
   status(): RaftStatus;
   state(): StateSummary;
   send(to: NodeId, message: PeerMessage): void;
@@ -82,6 +84,11 @@ export class SettingsAgreement {
     return this.#keyNeeds;
   }
 
+  /** Returns what a member has last announced to this leader about its zone. */
+  placementOf(id: NodeId): Placement | undefined {
+    return this.#announced.get(id)?.placement;
+  }
+
   /** Switches to the encryption key in the settings that this node has applied. */
   follow({ settings }: StateSummary): void {
     const { sealingKey } = settings;
@@ -119,7 +126,11 @@ export class SettingsAgreement {
     if (leader === null || (!isNews && nowMs - this.#lastMs < this.#options.intervalMs)) return;
     this.#lastMs = nowMs;
     this.#leader = `${leader}/${term}`;
-    const own = announcementOf(this.#options, this.#options.state());
+    const placement = this.#options.placement?.();
+    const own = {
+      ...announcementOf(this.#options, this.#options.state()),
+      ...(placement && { placement }),
+    };
     if (role === "leader") {
       this.#announced.set(id, own);
       this.#lead(own);

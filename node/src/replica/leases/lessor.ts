@@ -17,7 +17,7 @@ export interface LessorOptions {
   /** A gap between two ticks above this many ms means that the process was paused. */
   readonly pauseMs: number;
   monotonicMs(): number;
-  /** Returns how many ms this node has been unable to apply a committed entry. */
+  /** Returns how many ms this node has been unable to apply an entry that may be committed. */
   stalledMs(): number;
   status(): Pick<RaftStatus, "role" | "term">;
   /** Runs a ReadIndex, which confirms that this node still leads and has current state. */

@@ -85,13 +85,13 @@ interface PendingRead {
 }
 
 interface Asked {
+  /** The tick during which it was requested. */
+  readonly tick: number;
   readonly askedAtMs: number;
   readonly waiters: readonly PendingRead[];
 }
 
-interface Granted extends Omit<ReadGrant, "id"> {
-  readonly waiters: readonly PendingRead[];
-}
+interface Granted extends Omit<ReadGrant, "id">, Omit<Asked, "askedAtMs"> {}
 
 export class ReadBarriers implements PendingRequests {
   /** When the latest barrier that a quorum has confirmed was requested. It may not be applied. */
@@ -103,6 +103,9 @@ export class ReadBarriers implements PendingRequests {
   readonly #age = new DataAge();
   #waiting = 0;
   #retryAtNextTick = false;
+  #tick = 0;
+  /** Whether to request a read index for the reads that wait for an uncommitted one. */
+  #asksAgain = false;
 
   constructor(readsMax: number) {
     this.#readsMax = readsMax;
@@ -142,15 +145,20 @@ export class ReadBarriers implements PendingRequests {
   reach(grant: Omit<ReadGrant, "id">, position: Position, deadline: Deadline): Promise<LogIndex> {
     this.#waiting += 1;
     return new Promise((resolve, reject) => {
-      this.#granted.push({ ...grant, waiters: [{ deadline, resolve, reject, done: false }] });
+      this.#granted.push({
+        ...grant,
+        tick: this.#tick,
+        waiters: [{ deadline, resolve, reject, done: false }],
+      });
       this.#serve(position);
     });
   }
 
   /** Requests one ReadIndex for all reads that have arrived since the previous request. */
   route(_status: RaftStatus, nowMs: number): readonly Input[] {
-    if (this.#joining.length === 0 || this.#retryAtNextTick) return [];
-    const count = this.#asked.push({ askedAtMs: nowMs, waiters: this.#joining });
+    if ((this.#joining.length === 0 && !this.#asksAgain) || this.#retryAtNextTick) return [];
+    this.#asksAgain = false;
+    const count = this.#asked.push({ tick: this.#tick, askedAtMs: nowMs, waiters: this.#joining });
     this.#joining = [];
     return [{ type: "readIndex", id: toRequestId("read", count) }];
   }
@@ -159,7 +167,12 @@ export class ReadBarriers implements PendingRequests {
     for (const { id, index, term } of reads) {
       const asked = this.#asked.take(requestCount(id));
       if (asked === undefined) continue;
-      this.#granted.push({ index, term, waiters: asked.waiters });
+      // A read index holds for all earlier reads. It's lower once followers are known to be stalled.
+      for (const [at, earlier] of this.#granted.entries()) {
+        if (earlier.index > index && earlier.tick < asked.tick)
+          this.#granted[at] = { ...earlier, index, term };
+      }
+      this.#granted.push({ index, term, tick: asked.tick, waiters: asked.waiters });
       this.confirmedAtMs = Math.max(this.confirmedAtMs, asked.askedAtMs);
       this.#age.confirmed({ askedAtMs: asked.askedAtMs, index, term });
     }
@@ -185,7 +198,7 @@ export class ReadBarriers implements PendingRequests {
   }
 
   /** Fails reads whose deadline has passed, and allows dropped barriers to be requested again. */
-  tick(_status: RaftStatus, nowMs: number): void {
+  tick({ commitIndex }: RaftStatus, nowMs: number): void {
     this.#retryAtNextTick = false;
     const expire = (detail: string) => (waiter: PendingRead) => {
       if (waiter.deadline.hasPassedAt(nowMs)) this.#reject(waiter, "DEADLINE_EXCEEDED", detail);
@@ -199,6 +212,9 @@ export class ReadBarriers implements PendingRequests {
     this.#joining = this.#joining.filter((waiter) => !waiter.done);
     // Drop barriers without waiters, or a node that catches up for hours would accumulate them.
     this.#granted = this.#granted.filter(({ waiters }) => waiters.some((waiter) => !waiter.done));
+    const isStuck = ({ index, tick }: Granted): boolean => index > commitIndex && tick < this.#tick;
+    this.#asksAgain = this.#granted.some(isStuck);
+    this.#tick += 1;
   }
 
   /** Fails all waiting reads with this error. */

@@ -14,6 +14,7 @@ import {
   hostsToCheck,
   type Interval,
   type LeaseHost,
+  type LeaseRef,
   prefixInterval,
   type Revision,
   toBound,
@@ -40,6 +41,9 @@ const BACKOFF_MS_MAX = 50;
 /** Each attempt of a revocation locks its lease for longer, in case the network is slow. */
 const HOLD_DOUBLINGS_MAX = 3;
 
+/** Maximum number of leases that a router remembers, each with up to a few KiB. */
+const KNOWN_MAX = 1024;
+
 /** The feature version that introduced locks on leases. */
 const LOCK_VERSION = 2;
 
@@ -65,14 +69,52 @@ export function prefixesOf(keys: readonly LeasedKey[]): ReadonlyMap<bigint, stri
 export class ShardedLeases {
   readonly #topology: Topology;
   readonly #options: ShardsOptions;
+  /** The leases as this node last read them, oldest first. */
+  readonly #known = new Map<bigint, LeaseRow>();
 
   constructor(topology: Topology, options: ShardsOptions) {
     this.#options = options;
     this.#topology = topology;
   }
 
-  get(ids: readonly bigint[], deadline: Deadline): Promise<readonly (LeaseRow | undefined)[]> {
-    return this.#topology.home.call("getLeases", ids, deadline);
+  async get(
+    ids: readonly bigint[],
+    deadline: Deadline,
+  ): Promise<readonly (LeaseRow | undefined)[]> {
+    const rows = await this.#topology.home.call("getLeases", ids, deadline);
+    for (const id of ids) this.#known.delete(id);
+    for (const row of rows) if (row !== undefined) this.#known.set(row.id, row);
+    for (const id of this.#known.keys()) {
+      if (this.#known.size <= KNOWN_MAX) break;
+      this.#known.delete(id);
+    }
+    return rows;
+  }
+
+  /** Implements `ReplicaPort.recallLeases`. */
+  async recall(
+    ids: readonly bigint[],
+    deadline: Deadline,
+  ): Promise<readonly (LeaseRow | undefined)[]> {
+    const rows = ids.map((id) => this.#known.get(id));
+    return rows.includes(undefined) ? await this.get(ids, deadline) : rows;
+  }
+
+  /** Whether these keys are known to need no `attach`, as long as their guards hold. */
+  isAttached(shard: ShardClient, keys: readonly LeasedKey[], guards: readonly LeaseRef[]): boolean {
+    const isKnown = guards.every((one) => this.#known.get(one.lease)?.grantedAt === one.grantedAt);
+    return (
+      isKnown &&
+      [...prefixesOf(keys)].every(([id, prefix]) =>
+        this.#hostsPrefix(hostOf(this.#known.get(id), shard), prefix),
+      )
+    );
+  }
+
+  #hostsPrefix(host: LeaseHost | undefined, prefix: string): boolean {
+    // A shard that was rebuilt or replaced since then may not know the lease.
+    const isKnown = host !== undefined && host.revision > stateOf(this.#topology.home).regroupedAt;
+    return isKnown && prefix.startsWith(host.prefix);
   }
 
   /** Lists a lease's keys in order, as `ReplicaPort.leasedKeys`. */
@@ -113,11 +155,9 @@ export class ShardedLeases {
     );
     let revision = 0;
     const leases = wanted.filter(({ prefix }, at) => {
-      const host = rows[at]?.hosts?.find((one) => one.shard === shard.number);
+      const host = hostOf(rows[at], shard);
       revision = Math.max(revision, host?.revision ?? 0);
-      // A shard that was rebuilt or replaced since then may not know the lease.
-      const isKnown = host !== undefined && host.revision > stateOf(home).regroupedAt;
-      return !(isKnown && prefix.startsWith(host.prefix));
+      return !this.#hostsPrefix(host, prefix);
     });
     while (leases.length > 0) {
       const step = { type: "attach", shard: shard.number, leases } as const;
@@ -228,6 +268,10 @@ export class ShardedLeases {
       topology.membersOf(topology.holders(prefixInterval(prefix)) & (1 << shard)),
     );
   }
+}
+
+function hostOf(row: LeaseRow | undefined, { number }: ShardClient): LeaseHost | undefined {
+  return row?.hosts?.find(({ shard }) => shard === number);
 }
 
 /** Lists a lease's keys on one shard, without the copies and leftovers of moves. */

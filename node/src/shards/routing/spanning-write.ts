@@ -342,7 +342,7 @@ export class SpanningWrite {
   }
 }
 
-function failed(code: CommandFailure, revision: number): CommandResult {
+export function failed(code: CommandFailure, revision: number): CommandResult {
   return { type: "failed", code, revision: toRevision(revision), current: toRevision(0) };
 }
 

@@ -3,13 +3,14 @@
  * type is the frame's type byte; a decoder reads its body to the last byte or rejects it.
  */
 import {
-  addedBeforeFlag,
+  addedBefore,
   addedLast,
   ByteReader,
   big64,
   bytes,
   checked,
   decode,
+  encode,
   type Format,
   flag,
   list,
@@ -39,6 +40,7 @@ import {
   type LineageReport,
   type LinkedEpoch,
   type PeerMessage,
+  type Placement,
   type Rollback,
 } from "../../replica/index.ts";
 import { ENTRY_HEADER_BYTES, readRaftMessage, writeRaftMessage } from "./raft-message.ts";
@@ -73,15 +75,22 @@ const outcome = union<AdminOutcome>({
   rejected: { reason: oneOf(REJECTIONS), detail: text },
 });
 
+const placement = addedLast(
+  struct<Placement>({ zone: text, preferredZones: list(text), isFit: flag }),
+);
+
 /**
  * The format in which a node announces its version and encryption keys. Its fields never change, as
- * any version must read it. Newer versions extend `additions`, which older ones skip.
+ * any version must read it. Newer versions extend its last field, whose rest older ones skip.
  */
-const announcement: Format<Announcement> = struct<Announcement & { additions?: undefined }>({
+const announcement: Format<Announcement> = struct<Announcement>({
   featureVersion: u32,
   activeKey: sealingKeyFormat,
   olderKeys: list(text),
-  additions: { write: (to) => to.u32(0), read: (from) => void from.bytes() },
+  placement: {
+    write: (to, value) => to.bytes(encode(placement, value)),
+    read: (from) => placement.read(new ByteReader(from.bytes())),
+  },
 });
 
 const EPOCH_BYTES = 40;
@@ -110,7 +119,7 @@ const bodies = variants<Exclude<PeerMessage, { readonly type: "raft" }>, "type">
   announcement: { announcement },
   leaseRequest: {
     requestId: u64,
-    queries: list(struct({ lease: big64, grantedAt: addedBeforeFlag(u64), renews: flag })),
+    queries: list(struct({ lease: big64, grantedAt: addedBefore(u64), renews: flag })),
     term: addedLast(term),
   },
   leaseResponse: { requestId: u64, remainingMs: or(list(u64), null) },

@@ -1,4 +1,5 @@
 /** Converts a live Pod to the planner's view: its location, its readiness and its problem. */
+
 import {
   ACCESS_ANNOTATION,
   NODE_CONTAINER,
@@ -7,6 +8,7 @@ import {
   SCHEME_ANNOTATION,
   TLS_VOLUME,
 } from "../../model/index.ts";
+import { ZONE_LABEL } from "../../model/names.ts";
 import {
   at,
   type JsonRecord,
@@ -48,6 +50,7 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     revision: labelOf(pod, "controller-revision-hash") ?? "",
     ip: textOf(at(status, "podIP")) || null,
     nodeName: textOf(at(pod, "spec", "nodeName")) || null,
+    ...zoneOf(pod),
     phase: PHASES.find((phase) => phase === at(status, "phase")) ?? "Unknown",
     isReady: ready?.["status"] === "True",
     readySince: timeOf(ready?.["lastTransitionTime"]) ?? timeOf(creationTimestamp) ?? 0,
@@ -129,4 +132,9 @@ function isCrashLoop(container: JsonRecord): boolean {
 function reported(reason: string, message: unknown): string {
   const words = textOf(message) ?? "";
   return words === "" ? reason : `${reason}: ${words.slice(0, MESSAGE_CHARACTERS_MAX)}`;
+}
+
+function zoneOf(pod: Parameters<typeof labelOf>[0]): { readonly zone?: string } {
+  const zone = labelOf(pod, ZONE_LABEL);
+  return zone ? { zone } : {};
 }

@@ -99,6 +99,14 @@ export const settingsSchema = Type.Object(
               "during an upgrade, so that you can still go back. 0: no limit.",
             { max: 255 },
           ),
+          preferredZones: Type.Optional(
+            list(text("Name of a zone.", { min: 1, max: 63 }), {
+              description:
+                "Zones for the leader, the most preferred first. Without any, each shard prefers the " +
+                "zone of shard 0's leader; `*` turns that off. Needs Kubernetes 1.35.",
+              max: 16,
+            }),
+          ),
         },
         { description: "Replication.", ...emptiable },
       ),

@@ -135,7 +135,10 @@ test("the spec's settings reach the node, which accepts even their extreme value
       historyBytesMax: compaction.historyBytesMax,
       oldKeyRetentionMs: compaction.oldKeyRetentionMs,
     },
-    replica: { featureVersionMax: config.replica.featureVersionMax },
+    replica: {
+      featureVersionMax: config.replica.featureVersionMax,
+      preferredZones: config.replica.preferredZones,
+    },
     auth: { loginLifetimeMs: auth.loginLifetimeMs, tokenLifetimeMaxMs: auth.tokenLifetimeMaxMs },
     audit: { file: audit.file, whenFull: audit.whenFull, readPrefixes: audit.readPrefixes },
   });

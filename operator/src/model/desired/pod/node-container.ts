@@ -1,6 +1,14 @@
 /** The container of a node: environment, ports, probes and how it is stopped. */
+
 import type { KVCluster } from "../../api/types.ts";
-import { memberAddresses, NAME_VARIABLE, NODE_CONTAINER, paths, ports } from "../../names.ts";
+import {
+  memberAddresses,
+  NAME_VARIABLE,
+  NODE_CONTAINER,
+  paths,
+  ports,
+  ZONE_LABEL,
+} from "../../names.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import type { JsonObject } from "../json.ts";
 import { schemeOf, tlsEnvironment } from "../tls.ts";
@@ -33,6 +41,12 @@ const ownName: JsonObject = {
 const ownNamespace = {
   name: "KV_POD_NAMESPACE",
   valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } },
+};
+
+/** From version 1.35 on, Kubernetes copies this label from the machine. Without it, this is empty. */
+const ownZone = {
+  name: "KV_POD_ZONE",
+  valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: `metadata.labels['${ZONE_LABEL}']` } },
 };
 
 function environment(cluster: KVCluster, own: readonly JsonObject[]): readonly JsonObject[] {
@@ -94,7 +108,7 @@ export function baseContainer(
 export function buildNodeContainer(inputs: DesiredInputs): JsonObject {
   return {
     name: NODE_CONTAINER,
-    ...baseContainer(inputs, [ownName, ...tlsEnvironment(inputs.cluster)]),
+    ...baseContainer(inputs, [ownName, ownZone, ...tlsEnvironment(inputs.cluster)]),
     ports: [
       { name: "http", containerPort: ports.http, protocol: "TCP" },
       { name: "peer", containerPort: ports.peer, protocol: "TCP" },

@@ -7,7 +7,13 @@
  */
 
 import type { KVCluster } from "../../api/types.ts";
-import { CLUSTER_LABEL, INSTANCE_LABEL, selectorLabels, TASK_LABEL } from "../../names.ts";
+import {
+  CLUSTER_LABEL,
+  INSTANCE_LABEL,
+  selectorLabels,
+  TASK_LABEL,
+  ZONE_LABEL,
+} from "../../names.ts";
 import { isShard, storeOf } from "../../store.ts";
 import { isJsonObject, type JsonObject, valueAt } from "../json.ts";
 
@@ -15,7 +21,6 @@ type Labels = Readonly<Record<string, string>>;
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 const HOSTNAME = "kubernetes.io/hostname";
-const ZONE = "topology.kubernetes.io/zone";
 
 function defaultAffinity(name: string): JsonObject {
   const podAffinityTerm = {
@@ -30,7 +35,7 @@ function defaultAffinity(name: string): JsonObject {
 }
 
 function defaultConstraints(name: string): readonly JsonObject[] {
-  return [HOSTNAME, ZONE].map((topologyKey) => ({
+  return [HOSTNAME, ZONE_LABEL].map((topologyKey) => ({
     maxSkew: 1,
     topologyKey,
     whenUnsatisfiable: "ScheduleAnyway",
