@@ -377,13 +377,14 @@ const replicaSchema = section({
     { min: 0, max: 255, default: 0, unit: "count" },
   ),
   zone: text(
-    "This node's zone. The operator passes its pod's zone in the variable `KV_POD_ZONE`.",
+    "This node's zone. Without its own variable, `KV_POD_ZONE` sets it, as in the operator's pods.",
     { default: "" },
   ),
   preferredZones: Type.Array(Type.String({ minLength: 1, maxLength: 63 }), {
     description:
       "Zones for the leader, the most preferred first. Give all nodes the same list. Without one, " +
-      "each shard prefers the zone of shard 0's leader. Use JSON in a variable or a flag.",
+      "each shard prefers the zone of shard 0's leader; `*` turns that off. Use JSON in a " +
+      'variable or a flag: `["a","b"]`.',
     maxItems: 16,
     default: [],
     unit: "",

@@ -75,6 +75,7 @@ function createBench(historyKeptMs = 0) {
     betterConnected: () => [],
     placementOf: () => undefined,
     onPreferredZone: () => {},
+    onZoneMissing: () => {},
     handOver: () => {
       world.handOvers += 1;
       return Promise.resolve();

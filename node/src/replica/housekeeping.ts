@@ -6,7 +6,7 @@
 import { type Command, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Progress, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckOptions } from "./checks/hash-check.ts";
-import { LeaderPlacement, type PlacementFacts } from "./leader-placement.ts";
+import { describeUnpreferred, LeaderPlacement, type PlacementFacts } from "./leader-placement.ts";
 import type { StateSummary, Storage } from "./ports.ts";
 import { RevisionTimes } from "./revision-times.ts";
 import {
@@ -44,6 +44,7 @@ export interface HousekeepingOptions extends HashCheckOptions {
   betterConnected(): readonly string[];
   placementOf: PlacementFacts["placementOf"];
   onPreferredZone(zone: string): void;
+  onZoneMissing(problem: string): void;
   /**
    * Transfers leadership.
    * @param target null for the most caught-up voter
@@ -101,6 +102,7 @@ export class Housekeeping {
   readonly #catchingUp: CatchingUp;
   readonly #revisionTimes: RevisionTimes;
   #trimming = false;
+  #zoneProblem = "";
   /** Since when a follower has been better connected than this leader, or null if none is. */
   #cutOffSinceMs: number | null = null;
   /** The oldest revision whose history storage must keep. Null before the first tick. */
@@ -159,7 +161,11 @@ export class Housekeeping {
 
   async #placeLeader(nowMs: number): Promise<void> {
     const { placementOf } = this.#options;
-    const target = this.#placement.choose({ nowMs, status: this.#options.status(), placementOf });
+    const facts = { nowMs, status: this.#options.status(), placementOf };
+    const problem = describeUnpreferred(facts);
+    if (problem !== "" && problem !== this.#zoneProblem) this.#options.onZoneMissing(problem);
+    this.#zoneProblem = problem;
+    const target = this.#placement.choose(facts);
     if (target === null) return;
     this.#options.onPreferredZone(placementOf(target)?.zone ?? "");
     await this.#options.handOver(target);

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testMember } from "../../testing/raft/test-cluster.ts";
 import { at, inTerm } from "../../testing/raft/test-entries.ts";
+import { statusWith } from "../../testing/replica/replica.ts";
 import { toNodeId } from "../raft/index.ts";
-import { LeaderPlacement } from "./leader-placement.ts";
+import { describeUnpreferred, LeaderPlacement } from "./leader-placement.ts";
 
 /** Node 1 leads a busy store. Node 3 is in the most preferred zone, and node 2 in the next. */
 function start() {
@@ -78,4 +79,23 @@ test("a leader stays while a rolling update restarts the other members", () => {
     member.isFit = true;
   }
   assert.equal(run(999), "node 3 after 30 s");
+});
+
+test("another member that keeps failing only delays the transfer", () => {
+  const { members, run } = start();
+  const outcomes = Array.from({ length: 31 }, (_, at) => {
+    members[1].isFit = at % 2 === 0;
+    return run(10);
+  });
+  assert.deepEqual(outcomes.slice(-2), ["stays", "node 3 after 0 s"]);
+});
+
+test("a list of zones without any member is reported", () => {
+  const { members } = start();
+  const status = { ...statusWith(), id: toNodeId(1), configuration: { members } };
+  const describe = () =>
+    describeUnpreferred({ nowMs: 0, status, placementOf: (id) => members[id - 1] });
+  assert.equal(describe(), "");
+  members[0].preferredZones = ["x"];
+  assert.equal(describe(), "no member is in a preferred zone (x); their zones are: a, b, c");
 });

@@ -7,10 +7,10 @@
 import type { NodeId, RaftStatus } from "../raft/index.ts";
 import type { Placement } from "./ports.ts";
 
-/** How long the same members must have been fit and caught up. */
+/** How long all members must have been fit and caught up. */
 export const STABLE_MS = 30_000;
-/** While a member is missing, an update may be waiting for it. So the wait is this much longer. */
-const DEGRADED_FACTOR = 10;
+/** How long only the target must. Until then, an update may be waiting for a missing member. */
+const DEGRADED_MS = 300_000;
 const DOUBLINGS_MAX = 6;
 /** After this long without a transfer, the earlier ones no longer lengthen the wait. */
 const FORGET_MS = 3_600_000;
@@ -27,9 +27,20 @@ function rankOf({ zone, preferredZones }: Placement): number {
   return [...preferredZones, zone].indexOf(zone);
 }
 
+/** Describes the members' zones if all are known and none is preferred, as after a typo. Else "". */
+export function describeUnpreferred({ status, placementOf }: PlacementFacts): string {
+  const wanted = placementOf(status.id)?.preferredZones ?? ["*"];
+  const zones = status.configuration.members.map(({ id }) => placementOf(id)?.zone);
+  if (["*", ...zones].some((zone) => zone === undefined || wanted.includes(zone))) return "";
+  const actual = zones.map((zone) => zone || "unknown").join(", ");
+  return `no member is in a preferred zone (${wanted.join(", ")}); their zones are: ${actual}`;
+}
+
 export class LeaderPlacement {
-  /** Describes the term and the fit members, to detect a change. */
-  #stable = { members: "", sinceMs: 0 };
+  /** The chosen member and the term, and since when they've been the same. */
+  #target = { name: "", sinceMs: 0 };
+  /** When a member was last missing. */
+  #degradedAtMs = Number.NEGATIVE_INFINITY;
   #transfers = { count: 0, lastMs: 0 };
   #lastCommitIndex = 0;
 
@@ -44,8 +55,7 @@ export class LeaderPlacement {
       return placement?.isFit && recentActive && matchIndex >= needed ? { id, ...placement } : [];
     });
     const own = placementOf(self);
-    const members = JSON.stringify([term, own?.preferredZones, progress.length, fit]);
-    if (members !== this.#stable.members) this.#stable = { members, sinceMs: nowMs };
+    if (fit.length < progress.length) this.#degradedAtMs = nowMs;
     const [best] = fit
       .filter(({ id }) =>
         configuration.members.some((one) => one.id === id && one.role === "voter"),
@@ -53,14 +63,14 @@ export class LeaderPlacement {
       // A member with other preferences might hand the leadership straight back.
       .filter(({ preferredZones }) => preferredZones.join() === own?.preferredZones.join())
       .sort((one, other) => rankOf(one) - rankOf(other));
+    const name = `${term} ${best?.id} ${own?.preferredZones}`;
+    if (name !== this.#target.name) this.#target = { name, sinceMs: nowMs };
     if (own === undefined || best === undefined || rankOf(best) >= rankOf(own)) return null;
     const count = nowMs - this.#transfers.lastMs < FORGET_MS ? this.#transfers.count : 0;
-    const factor = Math.max(
-      2 ** Math.min(count, DOUBLINGS_MAX),
-      fit.length < progress.length ? DEGRADED_FACTOR : 1,
-    );
-    if (nowMs - this.#stable.sinceMs < factor * STABLE_MS) return null;
-    this.#stable.sinceMs = nowMs;
+    const backoffMs = STABLE_MS * 2 ** Math.min(count, DOUBLINGS_MAX);
+    const isStable = nowMs - this.#degradedAtMs > STABLE_MS;
+    if (nowMs - this.#target.sinceMs < Math.max(backoffMs, isStable ? 0 : DEGRADED_MS)) return null;
+    this.#target.sinceMs = nowMs;
     this.#transfers = { count: count + 1, lastMs: nowMs };
     return best.id;
   }

@@ -338,7 +338,7 @@ export interface Placement {
   readonly zone: string;
   /** The most preferred zone comes first. */
   readonly preferredZones: readonly string[];
-  /** Whether it could lead: it's ready, its disk works and has space, and it reaches the shards. */
+  /** Whether it could lead: it's ready, it has no alarm or stalled disk, and it reaches the shards. */
   readonly isFit: boolean;
 }
 
@@ -528,6 +528,8 @@ export interface ReplicaObserver {
   onRolledBack?(message: string): void;
   /** Called when this leader starts to hand over to a member in a preferred zone. */
   onPreferredZone?(zone: string): void;
+  /** Called when this leader finds that no member is in a preferred zone. */
+  onZoneMissing?(problem: string): void;
   /** Called on the leader if the members' state hashes differ, or too few have reported one. */
   onHashesDiffer(comparison: HashComparison): void;
   /** Called on the leader when the set of members that block a cluster setting's change differs. */
@@ -549,6 +551,8 @@ export interface ReplicaSetup {
   readonly takesExpiry: () => boolean;
   /** False while the disk has no space for new values. */
   readonly takesValues: () => boolean;
+  /** Whether writes fail on this node, although it may be ready. */
+  readonly hasAlarm?: () => boolean;
   /** Access to the other shards. Absent on a node without the setting `sharding.shard`. */
   readonly otherShards?: OtherShards;
   /** Whether the log keeps entries until they're archived, within its size limit. */

@@ -171,6 +171,8 @@ export interface KvNodeOptions {
   readonly log: Logger;
   onTiming(timing: StorageTiming): void;
   onLeaseExpired(expired: ExpiredLease): void;
+  /** Whether writes are rejected because the audit log can't be written. */
+  isAuditBlocked?(): boolean;
   /** Called when the disk has failed. The process must then exit. */
   onFatal(error: StorageError): void;
 }
@@ -527,6 +529,7 @@ export class KvNode implements NodeService {
         onRolledBack: (message) => log.error(message),
         onPreferredZone: (zone) =>
           log.info({ zone }, "transferring leadership to a preferred zone"),
+        onZoneMissing: (problem) => log.warn(problem),
         onHashesDiffer: (comparison) => log.warn(...describeComparison(comparison)),
         onPendingChanges: (pending) => logPending(log, pending),
         onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),
@@ -535,6 +538,7 @@ export class KvNode implements NodeService {
       isArchived: this.#setup.destination !== undefined,
       takesExpiry: () => monitor.takesExpiry(),
       takesValues: () => !monitor.isLow,
+      hasAlarm: () => this.alarms().length > 0 || this.#setup.isAuditBlocked?.() === true,
     });
     replica.start();
     this.#checkShard(replica);

@@ -128,6 +128,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     usage,
     onTiming: (timing) => observe(metrics, timing),
     onLeaseExpired: (expired) => recordExpiry(audit, config.name, expired),
+    isAuditBlocked: () => config.audit.whenFull !== "drop" && audit?.stats().isFailing === true,
     onFatal: (error) => setup.runtime.fatal(error),
   });
   const service = makeService(setup, {

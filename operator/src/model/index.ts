@@ -94,6 +94,7 @@ export {
   TLS_VOLUME,
   userSecretName,
   veleroLabels,
+  ZONE_LABEL,
 } from "./names.ts";
 export type {
   Capabilities,

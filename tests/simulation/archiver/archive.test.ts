@@ -15,7 +15,7 @@ const RUNS = [
     Simulator: Simulation,
     seeds: isLong ? [7, 8, 11, 12, 14] : [7, 11, 12, 14],
   },
-  { name: "three shards", Simulator: ShardedSimulation, seeds: isLong ? [11, 16, 19] : [16] },
+  { name: "three shards", Simulator: ShardedSimulation, seeds: isLong ? [11, 16, 19] : [19] },
 ];
 const REACHED = [
   "bucket delete",

@@ -7,7 +7,7 @@
 import { fairShare } from "../fair-share.ts";
 import { creatorOf, decodeOwner } from "../lease-owner.ts";
 import { isSharded, owns } from "../shard/fence.ts";
-import { findInterval, hasKey, keyInterval, toBound } from "../shard/intervals.ts";
+import { commonPrefix, findInterval, hasKey, keyInterval, toBound } from "../shard/intervals.ts";
 import { KEY_ORDER_SUB, SUBS_PER_SHARD } from "../shard/ledger.ts";
 import type {
   Command,
@@ -212,10 +212,14 @@ export function applyHosting(
   for (const one of leases) {
     const { lease, grantRevision, ...host } = one;
     const guest = { ttlMs: GUEST_TTL_MS, owner: "", grantedAt: view.index, idleSinceMs: null };
-    if (!isGranted(view, one)) sink.grantLease(lease, { ...guest, grantRevision });
-    if ("prefix" in host) sink.markLease(lease, { hosts: [host] });
-    // A shard 0 that was rebuilt may be back at feature version 1.
-    else if (view.lease(lease)?.hosts) sink.markLease(lease, { hosts: [] });
+    const isKnown = isGranted(view, one);
+    const before = view.lease(lease)?.hosts?.[0];
+    if (!isKnown) sink.grantLease(lease, { ...guest, grantRevision });
+    // A shard 0 that was rebuilt may have lost a wider prefix, or be back at feature version 1.
+    if ("prefix" in host) {
+      const prefix = isKnown && before ? commonPrefix(before.prefix, host.prefix) : host.prefix;
+      sink.markLease(lease, { hosts: [{ ...host, prefix }] });
+    } else if (before) sink.markLease(lease, { hosts: [{ ...before, prefix: "" }] });
   }
   return { type: "settings", revision: view.revision };
 }

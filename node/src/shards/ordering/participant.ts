@@ -56,11 +56,14 @@ export class Participant {
     );
     const unknown = [];
     const ends = [];
-    for (const [at, { id: lease, grantRevision = 0 }] of guests.entries()) {
+    for (const [at, { id: lease, grantRevision = 0, hosts }] of guests.entries()) {
       const real = leases[at];
+      const recorded = real?.hosts?.find((one) => one.shard === shard)?.prefix;
+      const isRecorded =
+        recorded !== undefined && (hosts?.[0]?.prefix ?? recorded).startsWith(recorded);
       if (real === undefined || (real.grantRevision ?? 0) !== grantRevision)
         ends.push(own.step({ type: "endGuest", lease, grantRevision, why: "expired" }));
-      else if (!real.hosts?.some((one) => one.shard === shard)) unknown.push({ lease, prefix: "" });
+      else if (!isRecorded) unknown.push({ lease, prefix: "" });
     }
     if (unknown.length > 0) ends.push(home.step({ type: "attach", shard, leases: unknown }));
     const results = await Promise.all(ends);

@@ -11,6 +11,7 @@ import {
   findInterval,
   fromBound,
   hasKey,
+  holdsGuard,
   hostsToCheck,
   type Interval,
   type LeaseHost,
@@ -56,6 +57,17 @@ export interface LeasedKey {
   readonly lease: bigint;
 }
 
+interface GuardedKeys {
+  readonly keys: readonly LeasedKey[];
+  readonly guards: readonly LeaseRef[];
+}
+
+type LeasePrefix = { readonly lease: bigint; readonly prefix: string };
+
+function prefixList(keys: readonly LeasedKey[]): readonly LeasePrefix[] {
+  return Array.from(prefixesOf(keys), ([lease, prefix]) => ({ lease, prefix }));
+}
+
 /** Returns the common prefix of each lease's keys. */
 export function prefixesOf(keys: readonly LeasedKey[]): ReadonlyMap<bigint, string> {
   const prefixes = new Map<bigint, string>();
@@ -70,23 +82,31 @@ export class ShardedLeases {
   readonly #topology: Topology;
   readonly #options: ShardsOptions;
   /** The leases as this node last read them, oldest first. */
-  readonly #known = new Map<bigint, LeaseRow>();
+  #cache = { clusterId: "", rows: new Map<bigint, LeaseRow>() };
 
   constructor(topology: Topology, options: ShardsOptions) {
     this.#options = options;
     this.#topology = topology;
   }
 
+  /** The cached leases. A recovered shard 0 may use their log indexes for other grants. */
+  get #known(): Map<bigint, LeaseRow> {
+    const { clusterId } = this.#topology.home;
+    if (clusterId !== this.#cache.clusterId) this.#cache = { clusterId, rows: new Map() };
+    return this.#cache.rows;
+  }
+
   async get(
     ids: readonly bigint[],
     deadline: Deadline,
   ): Promise<readonly (LeaseRow | undefined)[]> {
+    const known = this.#known;
     const rows = await this.#topology.home.call("getLeases", ids, deadline);
-    for (const id of ids) this.#known.delete(id);
-    for (const row of rows) if (row !== undefined) this.#known.set(row.id, row);
-    for (const id of this.#known.keys()) {
-      if (this.#known.size <= KNOWN_MAX) break;
-      this.#known.delete(id);
+    for (const id of ids) known.delete(id);
+    for (const row of rows) if (row !== undefined) known.set(row.id, row);
+    for (const id of known.keys()) {
+      if (known.size <= KNOWN_MAX) break;
+      known.delete(id);
     }
     return rows;
   }
@@ -100,15 +120,30 @@ export class ShardedLeases {
     return rows.includes(undefined) ? await this.get(ids, deadline) : rows;
   }
 
-  /** Whether these keys are known to need no `attach`, as long as their guards hold. */
-  isAttached(shard: ShardClient, keys: readonly LeasedKey[], guards: readonly LeaseRef[]): boolean {
-    const isKnown = guards.every((one) => this.#known.get(one.lease)?.grantedAt === one.grantedAt);
-    return (
-      isKnown &&
+  /**
+   * Like `attach`, for a write whose rights rest on guards. It needs no call if the cache has the host.
+   * @returns false if a guard has failed. The lease may then be another client's, and stays as it is.
+   */
+  async attachGuarded(
+    shard: ShardClient,
+    { keys, guards }: GuardedKeys,
+    deadline: Deadline,
+  ): Promise<boolean> {
+    if (shard.isDown) throw shard.unavailable();
+    const known = this.#known;
+    const holds = () => guards.every((one) => holdsGuard(known.get(one.lease), one.grantedAt));
+    const isHosted = () =>
       [...prefixesOf(keys)].every(([id, prefix]) =>
-        this.#hostsPrefix(hostOf(this.#known.get(id), shard), prefix),
-      )
+        this.#hostsPrefix(hostOf(known.get(id), shard), prefix),
+      );
+    if (holds() && isHosted()) return true;
+    await this.get(
+      guards.map(({ lease }) => lease),
+      deadline,
     );
+    if (!holds()) return false;
+    if (!isHosted()) await this.#addHost(shard, prefixList(keys), deadline);
+    return true;
   }
 
   #hostsPrefix(host: LeaseHost | undefined, prefix: string): boolean {
@@ -146,9 +181,8 @@ export class ShardedLeases {
     keys: readonly LeasedKey[],
     deadline: Deadline,
   ): Promise<number> {
-    const { home } = this.#topology;
     if (shard.isDown) throw shard.unavailable();
-    const wanted = Array.from(prefixesOf(keys), ([lease, prefix]) => ({ lease, prefix }));
+    const wanted = prefixList(keys);
     const rows = await this.get(
       wanted.map(({ lease }) => lease),
       deadline,
@@ -159,7 +193,16 @@ export class ShardedLeases {
       revision = Math.max(revision, host?.revision ?? 0);
       return !this.#hostsPrefix(host, prefix);
     });
-    while (leases.length > 0) {
+    return leases.length === 0 ? revision : await this.#addHost(shard, leases, deadline);
+  }
+
+  async #addHost(
+    shard: ShardClient,
+    leases: readonly LeasePrefix[],
+    deadline: Deadline,
+  ): Promise<number> {
+    const { home } = this.#topology;
+    for (;;) {
       const step = { type: "attach", shard: shard.number, leases } as const;
       const result = await home.step(step, deadline).catch(tolerate);
       if (result?.type === "settings") return result.revision;
@@ -167,7 +210,6 @@ export class ShardedLeases {
         throw home.unavailable("it couldn't attach the lease");
       await this.#topology.changed.wait();
     }
-    return revision;
   }
 
   /** Ends a lease. A host that is down deletes its keys when it's back, at the same revision. */

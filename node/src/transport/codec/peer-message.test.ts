@@ -59,9 +59,12 @@ test("a truncated peer message, or one with an extra byte, is rejected", () => {
 });
 
 test("unknown trailing fields in a peer's announcement of its version and encryption keys are ignored", () => {
-  const announcement = { featureVersion: 9, activeKey: null, olderKeys: ["k1"] };
+  const placement = { zone: "", preferredZones: [], isFit: true };
+  const announcement = { featureVersion: 9, activeKey: null, olderKeys: ["k1"], placement };
   const bytes = encode({ type: "announcement", announcement });
-  const added = Buffer.concat([bytes.subarray(0, -4), Buffer.of(0, 0, 0, 2, 7, 7)]);
+  const added = Buffer.concat([bytes, Buffer.of(7, 7)]);
+  // The last field has 9 bytes, after the 4 of its length.
+  added.writeUInt32BE(9 + 2, bytes.length - 9 - 4);
   assert.deepEqual(readPeerMessage("announcement", added, direction), {
     type: "announcement",
     announcement,

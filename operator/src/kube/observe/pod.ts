@@ -7,8 +7,8 @@ import {
   ordinalOf,
   SCHEME_ANNOTATION,
   TLS_VOLUME,
+  ZONE_LABEL,
 } from "../../model/index.ts";
-import { ZONE_LABEL } from "../../model/names.ts";
 import {
   at,
   type JsonRecord,

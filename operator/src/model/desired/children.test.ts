@@ -76,7 +76,7 @@ test("the desired Kubernetes objects don't depend on the operator's default imag
 test("the pod template of a default cluster is unchanged since the last release", () => {
   const spec = childOf(existing, "StatefulSet/store")["spec"];
   const { template, volumeClaimTemplates } = spec as Record<string, unknown>;
-  assert.equal(stableHash({ template, volumeClaimTemplates }), "cedd958b10ee6f3f");
+  assert.equal(stableHash({ template, volumeClaimTemplates }), "ec0a67d6c62b1795");
 });
 
 test("children that the spec disables aren't created", () => {

@@ -36,7 +36,7 @@ test("an operator upgrade restarts no pods of unchanged clusters", () => {
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "218ec9bb18cdaae3", disabled: "a7ca8a5e6f004d14" }, reported);
+  assert.deepEqual(now, { operator: "0fa24e849bc86e2d", disabled: "a42613eda6eb0f6c" }, reported);
 });
 
 test("the StatefulSet starts pods in parallel, leaves restarts to the planner and retains claims", () => {
@@ -72,6 +72,7 @@ test("a node learns its name and addresses from its pod", () => {
   assert.deepEqual(env({ tls: { mode: "Disabled" } }), {
     KVCLUSTER_NAME: undefined,
     KV_POD_NAMESPACE: undefined,
+    KV_POD_ZONE: undefined,
     KVCLUSTER_CONFIG: "/etc/kvcluster/config/node.yaml",
     KVCLUSTER_ADVERTISE_PEER_ADDRESS: "$(KVCLUSTER_NAME).store-peers.$(KV_POD_NAMESPACE).svc:5100",
     KVCLUSTER_ADVERTISE_CLIENT_ADDRESS:
