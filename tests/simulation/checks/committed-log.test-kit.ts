@@ -40,6 +40,8 @@ export class CommittedLog<M extends LogModel = Model> {
   readonly model: M;
   /** The leader's timestamp in each command, by log index. It's 0 for other entries. */
   readonly timesMs: number[] = [0];
+  /** The highest commit index in a message. Its sender may crash before its step is checked. */
+  sentCommitIndex = 0;
   readonly #kv: System["kv"];
   readonly #raft: System["raft"];
   readonly #coverage: Coverage;
@@ -67,6 +69,11 @@ export class CommittedLog<M extends LogModel = Model> {
   /** The highest index that any node has committed. */
   get lastIndex(): number {
     return this.#terms.length - 1;
+  }
+
+  /** Returns the number of keys at a revision. */
+  keysAt(revision: number): number | undefined {
+    return this.#milestones.findLast((one) => one.revision === revision)?.keys;
   }
 
   termAt(index: number): number | undefined {

@@ -125,7 +125,10 @@ async function compareState(
   };
   const result = await replica.reader.scan(request);
   history.scanned(history.ask(), request, result);
-  assertProperty(result.type === "page" && result.count === log.model.keys, "same state", () => {
-    return `node ${nodeProcess.nodeId} has ${JSON.stringify(result)}, not ${log.model.keys} keys`;
+  // A late entry, such as a lease's expiry, may be committed while the members are compared.
+  const keys = log.keysAt(result.revision);
+  assertProperty(result.type === "page" && result.count === keys, "same state", () => {
+    const found = `${result.type === "page" ? result.count : result.code} at ${result.revision}`;
+    return `node ${nodeProcess.nodeId} has ${found}, not ${keys} keys`;
   });
 }

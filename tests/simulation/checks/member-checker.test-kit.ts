@@ -102,6 +102,9 @@ export class MemberChecker {
 
   /** Checks that an outgoing message promises only what is durable. */
   sending(message: Message): void {
+    const { log } = this.#facts;
+    if ("leaderCommit" in message)
+      log.sentCommitIndex = Math.max(log.sentCommitIndex, message.leaderCommit);
     switch (message.type) {
       case "requestVote":
         this.#voted(message.term, this.id);
@@ -173,7 +176,12 @@ export class MemberChecker {
     const { log } = this.#facts;
     const isNew = status.commitIndex > log.lastIndex;
     if (isNew && status.role === "leader") this.#commitsFirst(status);
-    else if (isNew && before?.role === "follower" && before.term === status.term) {
+    else if (
+      isNew &&
+      status.commitIndex > log.sentCommitIndex &&
+      before?.role === "follower" &&
+      before.term === status.term
+    ) {
       this.#facts.coverage.count("commits by followers");
       // The follower may have appended a membership change since the leader's announcement.
       this.#commitsFirst({ ...status, configuration: log.configuration });
