@@ -54,6 +54,7 @@ export class PeerIntake {
   unreachable(nodeId: NodeId): void {
     this.#options.agreement.forget(nodeId);
     this.#options.lineage.forget(nodeId);
+    this.#options.forwarding.unreachable(nodeId);
     this.#options.input({ type: "unreachable", nodeId });
   }
 

@@ -46,11 +46,12 @@ class Bench {
     send: (_to, message) => this.sent.push(message),
     reaches: () => this.isReachable && this.sent.length < this.capacity,
     clock: { wallMs: () => 5, monotonicMs: () => this.nowMs },
+    stalenessMs: () => 100,
   });
 
-  propose(valueBytes: number = 1): Promise<CommandResult> {
+  propose(valueBytes: number = 1, endsAtMs: number = LATE): Promise<CommandResult> {
     const large = { ...command, value: new Uint8Array(valueBytes) };
-    return this.table.add(deadlineAt(LATE), (sequence) =>
+    return this.table.add(deadlineAt(endsAtMs), (sequence) =>
       encodeCommand({ origin: ORIGIN, sequence, timestampMs: 0 }, large),
     );
   }
@@ -332,4 +333,23 @@ test("a proposal is resent if the leader rejects it as expired before its real d
   assert.deepEqual(bench.forwards(), [[0], [0]]);
   bench.table.settle([{ sequence: 0, result: done }]);
   await result;
+});
+
+test("a proposal that was lost with its connection ends soon after the same leader is back", async () => {
+  const bench = new Bench();
+  const pendingAt = (nowMs: number, isReachable: boolean): number => {
+    Object.assign(bench, { nowMs, isReachable });
+    bench.forwarding.tick(statusWith({ leader: LEADER }), nowMs);
+    bench.route(LEADER, toTerm(1));
+    return bench.table.pending;
+  };
+  const lost = bench.propose(1, 60_000);
+  pendingAt(0, true);
+  bench.forwarding.unreachable(LEADER);
+  void bench.propose(1, 60_000);
+  assert.deepEqual(
+    [pendingAt(5000, false), pendingAt(7000, true), pendingAt(7100, true)],
+    [2, 2, 1],
+  );
+  await assert.rejects(lost, { code: "OUTCOME_UNKNOWN" });
 });

@@ -21,6 +21,8 @@ export interface PendingProposal {
   readonly reject: (error: ReplicaError) => void;
   /** The term of the leader that the proposal was sent to, or null while it's still queued. */
   routedTerm: Term | null;
+  /** Whether the connection on which it was sent has broken since. */
+  mayBeLost: boolean;
 }
 
 /**
@@ -87,7 +89,15 @@ export class ProposalTable {
     const data = encode(sequence);
     this.#bytes += data.length;
     return new Promise((resolve, reject) => {
-      const proposal = { sequence, data, deadline, resolve, reject, routedTerm: null };
+      const proposal = {
+        sequence,
+        data,
+        deadline,
+        resolve,
+        reject,
+        routedTerm: null,
+        mayBeLost: false,
+      };
       this.#pending.push(proposal);
       this.#parked.push(proposal);
     });
@@ -112,6 +122,7 @@ export class ProposalTable {
     const proposal = this.#pending.get(sequence);
     if (proposal === undefined || proposal.routedTerm === null) return;
     proposal.routedTerm = null;
+    proposal.mayBeLost = false;
     this.#parked.push(proposal);
   }
 
@@ -143,6 +154,18 @@ export class ProposalTable {
       if (routedTerm !== null) this.fail(sequence, "OUTCOME_UNKNOWN", detail);
     }
     this.#late.doubt();
+  }
+
+  /** Notes that the connection has broken on which the proposals were sent. */
+  suspect(): void {
+    for (const one of this.#pending.values()) one.mayBeLost = one.routedTerm !== null;
+  }
+
+  /** Fails the proposals that may have been lost. Sending them again could apply them twice. */
+  failSuspected(): void {
+    const detail = "the connection to the leader broke while the write was on its way";
+    for (const { sequence, mayBeLost } of this.#pending.values())
+      if (mayBeLost) this.fail(sequence, "OUTCOME_UNKNOWN", detail);
   }
 
   /** Resolves proposals with their results. Those that timed out are reported as late outcomes. */
