@@ -134,10 +134,10 @@ export const logBugs: readonly Mutant[] = [
       },
     ],
     caughtBy: {
-      suite: "simulation",
-      properties: ["state machine safety", "no crash without a cause", "commit only what is held"],
-      scenario: { ...THREE, faults: ["crash", "isolate"] },
-      seedsMax: 20,
+      // No simulation can see it, because a follower checks the index too.
+      suite: "unit",
+      files: ["node/src/raft/raft.test.ts"],
+      test: "heartbeats never carry a commit index beyond what the follower holds",
     },
   },
   {

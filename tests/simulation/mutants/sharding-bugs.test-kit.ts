@@ -143,7 +143,7 @@ const orderBugs: readonly Mutant[] = [
     bug: "a shard releases an overdue part without telling shard 0",
     seenIn: ORDER,
     edits: [edit(STAMPER, 'step.type === "expire" ? step.watermark : 0', "0")],
-    caughtBy: violates("atomic", "serial"),
+    caughtBy: violates("atomic", "serial", "once"),
   },
   {
     bug: "shard 0 commits a write whose part was released",
