@@ -56,6 +56,8 @@ export interface ScanRequest {
   readonly allocate?: ((bytes: number) => Uint8Array) | undefined;
   /** How a long scan yields to other work. By default, it waits one turn of the event loop. */
   readonly defer?: () => Promise<void>;
+  /** How a scan waits for unwritten changes to reach the engine. It may give up by throwing. */
+  readonly awaitFlush?: (flushed: Promise<void>) => Promise<void>;
 }
 
 export type ReadFailure = "REVISION_COMPACTED" | "REVISION_IN_FUTURE";

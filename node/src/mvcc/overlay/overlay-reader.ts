@@ -148,7 +148,8 @@ export class OverlayReader implements StateReader {
       }
       if (revision <= written.revision) return { ...page, revision: summary.revision };
     }
-    await this.#flush();
+    const flushed = this.#flush();
+    await (request.awaitFlush?.(flushed) ?? flushed);
     return await this.#stored.scan(request);
   }
 
