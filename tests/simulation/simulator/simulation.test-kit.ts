@@ -47,7 +47,7 @@ export interface Outcome {
 const CLUSTER_ID = "0123456789abcdef0123456789abcdef" as ClusterId;
 /** Time limit for a new cluster without faults to gain all of its members. */
 const FORMATION_US = 30_000_000;
-/** The step limit, ten times what a busy run takes. Exceeding it indicates a message storm. */
+/** The step limit for each round, twice what the busiest take. More indicate a message storm. */
 const STEPS_MAX = 2_000_000;
 /** How long an idle cluster is watched for needless elections, before and after a time skip. */
 const IDLE_US = 2_000_000;
@@ -257,7 +257,8 @@ export class Simulation {
       if (nextUs === null || nextUs > endUs) return isReached();
       this.#queue.step();
       this.#steps += 1;
-      if (this.#steps > STEPS_MAX) throw new Violation("bounded work", `${STEPS_MAX} steps`);
+      if (this.#steps > STEPS_MAX * this.#scenario.rounds)
+        throw new Violation("bounded work", `${this.#steps} steps`);
       // Yield, so that promise callbacks triggered by this event run before the next event.
       await undefined;
       await undefined;
