@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 8997cc46921c5117c47259617430d85b
+# chart 528852ff0b762c572c58f6ff62fe89a9
 ---
 apiVersion: v1
 kind: Namespace
@@ -1742,7 +1742,7 @@ spec:
                     annotations: {}
                 monitoring:
                   type: object
-                  description: Objects for Prometheus and Grafana.
+                  description: Objects for Prometheus and Grafana, and traces.
                   properties:
                     serviceMonitor:
                       type: object
@@ -1826,6 +1826,34 @@ spec:
                       default:
                         enabled: false
                         labels: {}
+                    tracing:
+                      type: object
+                      description: OpenTelemetry traces of requests. Other `OTEL_*` variables go in `podTemplate.env`. A change rolls the pods.
+                      properties:
+                        endpoint:
+                          type: string
+                          description: Base URL of an OTLP receiver, such as `http://collector.monitoring:4318`.
+                          minLength: 1
+                          maxLength: 512
+                          x-kubernetes-validations:
+                            - rule: self.matches('^https?://[^/@]+(/.*)?$')
+                              message: must be an http:// or https:// URL without credentials
+                        protocol:
+                          description: The receiver's protocol. `grpc` usually has the port 4317.
+                          default: http/protobuf
+                          type: string
+                          enum:
+                            - http/protobuf
+                            - grpc
+                        samplingRatePerMillion:
+                          type: integer
+                          description: How many requests without a `traceparent` start a trace. The others follow their caller.
+                          minimum: 0
+                          maximum: 1000000
+                          default: 0
+                          format: int32
+                      required:
+                        - endpoint
                   default:
                     serviceMonitor:
                       enabled: true
@@ -2088,6 +2116,35 @@ spec:
                           minimum: 0
                           maximum: 31622400000
                           format: int64
+                    monitoring:
+                      type: object
+                      description: What logs, traces and metrics show.
+                      nullable: true
+                      properties:
+                        slowRequestMs:
+                          type: integer
+                          description: Duration from which a request is logged as slow. Milliseconds.
+                          minimum: 1
+                          maximum: 3600000
+                          format: int32
+                        keysInLogs:
+                          description: Whether the log names the first key of a slow request.
+                          type: string
+                          enum:
+                            - hidden
+                            - shown
+                        keysInTraces:
+                          description: Whether a trace names the first keys of a request.
+                          type: string
+                          enum:
+                            - hidden
+                            - shown
+                        tenantsInMetrics:
+                          description: Whether the metrics, which need no token, name tenants.
+                          type: string
+                          enum:
+                            - hidden
+                            - shown
                     audit:
                       type: object
                       description: The log of what clients did. Without `file`, there is none.

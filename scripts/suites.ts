@@ -70,7 +70,7 @@ function whyNoSpace(gigabytes: number): string | null {
 }
 
 function whyNoControlGroups(): string | null {
-  return process.getuid?.() === 0 ? null : "only root may limit the memory of a process";
+  return process.getuid?.() === 0 ? null : "only root may limit the resources of a process";
 }
 
 /** All test suites in starting order. Slow ones come first, so that none is left for the end. */
@@ -94,6 +94,13 @@ export const suites: readonly Suite[] = [
   { name: "etcd", tier: "test-integration", findObstacle: needs("etcd", "etcdctl") },
   { name: "s3", tier: "test-integration", findObstacle: needs("micromamba") },
   { name: "costs", tier: "test-integration", findObstacle: needs("g++") },
+  // This suite runs alone, because it checks which nodes lack CPU time.
+  {
+    name: "slowness",
+    tier: "test-integration",
+    isExclusive: true,
+    findObstacle: () => whyNoControlGroups() ?? needs("g++")(),
+  },
   { name: "security", tier: "test-integration" },
   { name: "operator-process", tier: "test-integration" },
   { name: "operator", tier: "test-integration", fileMinutesMax: 60 },

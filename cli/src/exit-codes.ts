@@ -82,6 +82,11 @@ const byCode: Readonly<Record<string, ExitCode>> = {
   CREDENTIALS: exitCodes.notAllowed,
 };
 
+/** Returns the code of a client's error, or null for any other error. */
+export function codeOf(error: unknown): string | null {
+  return error instanceof KVClientError ? error.code : null;
+}
+
 export function exitCodeOf(error: unknown): number {
   if (error instanceof CommandFailedError) return error.exitCode;
   if (error instanceof UsageError) return exitCodes.usage;

@@ -29,8 +29,10 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
   },
   "Cluster:": {
     status: "show the members and their state",
-    top: "monitor the members and the load",
+    top: "show who causes the load",
     check: "check the health of the cluster",
+    profile: "take a CPU profile of a member",
+    "log-level": "change the log level",
     bench: "measure throughput and latency",
     members: "show, add and remove members",
     leader: "transfer the leadership",

@@ -7,6 +7,7 @@ import { addCanICommand } from "./commands/can-i.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addContextCommands } from "./commands/context.ts";
 import { addDataCommands } from "./commands/data.ts";
+import { addDiagnosticCommands } from "./commands/diagnostics.ts";
 import { addEditCommand } from "./commands/edit.ts";
 import { addEncryptionCommands, addWrapKeysCommand } from "./commands/encryption.ts";
 import { addInspectCommands } from "./commands/inspect.ts";
@@ -129,6 +130,7 @@ export function addStoreCommands(program: Command, streams: CliStreams): void {
   addCheckCommand(program, streams);
   addEncryptionCommands(program, streams);
   addTopCommand(program, streams);
+  addDiagnosticCommands(program, streams);
   addBenchCommand(program, streams);
   addCanICommand(program, streams);
   addUsersCommands(program, streams);

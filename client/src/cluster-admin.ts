@@ -13,6 +13,8 @@ import type {
   JoinBody,
   KeyLocation,
   LeaderResponse,
+  LogLevelBody,
+  LogLevels,
   MemberAddressesBody,
   MoveRequest,
   NodeIdentity,
@@ -21,6 +23,7 @@ import type {
   RoleRequest,
   ShardingRequest,
   ShardsResponse,
+  StoreLoad,
   UserInfo,
   UserRequest,
   Verb,
@@ -49,14 +52,16 @@ import {
   decodeIdentity,
   decodeKeyLocation,
   decodeLeader,
+  decodeLogLevels,
   decodeRole,
   decodeRoles,
   decodeShards,
+  decodeStoreLoad,
   decodeUser,
   decodeUsers,
 } from "./http/decode-documents.ts";
 import type { HttpResponse } from "./http/exchange.ts";
-import type { CallOptions } from "./options.ts";
+import { type CallOptions, defaultClientLimits } from "./options.ts";
 import type { Requester } from "./requester.ts";
 import { jsonBody, jsonHeaders } from "./requests.ts";
 import { type ShardOptions, shardRule, toShard } from "./shard-options.ts";
@@ -115,7 +120,7 @@ const questionChecks: Checks<AccessQuestion> = {
 };
 
 /**
- * `client.admin`. All methods but `access` need the `admin` verb. Changes have no idempotency key,
+ * `client.admin`. All but `access` and `load` need the `admin` verb. Changes have no idempotency key,
  * so they're retried only if they certainly had no effect. `bootstrap`, `join` and `drain` act on
  * the node that responds: call them on a client with that one endpoint.
  */
@@ -437,6 +442,52 @@ export class ClusterAdmin {
   async tenants(options: ShardOptions = {}): Promise<ClusterTenants> {
     const call = { kind: "read", method: "GET", path: "/v1/cluster/tenants" } as const;
     return decodeClusterTenants(await this.#requester.send(...toShard(call, options)));
+  }
+
+  /**
+   * Returns the busiest clients, prefixes and keys of every member of every shard, and their slow
+   * requests. A client that may read all keys of its tenant gets the load of that tenant.
+   *
+   * @example
+   * console.log((await client.admin.load()).members[0]?.clients);
+   */
+  async load(options: CallOptions = {}): Promise<StoreLoad> {
+    const call = { kind: "read", method: "GET", path: "/v1/load" } as const;
+    return decodeStoreLoad(await this.#requester.send(call, options));
+  }
+
+  /**
+   * Changes the log level of one shard's members for some time.
+   *
+   * @throws MEMBER_NOT_FOUND.
+   * @example
+   * await client.admin.setLogLevel({ level: "debug", durationMs: 60_000 });
+   */
+  async setLogLevel(body: LogLevelBody, options: ShardOptions = {}): Promise<LogLevels> {
+    check("the change", body, objectRule);
+    const request = { path: "/v1/cluster/log-level", body };
+    return decodeLogLevels(await this.#send("PUT", request, options));
+  }
+
+  /**
+   * Takes a CPU profile of a member for `durationMs`, at most 30 s.
+   *
+   * @returns The contents of a `.cpuprofile` file.
+   * @throws MEMBER_NOT_FOUND.
+   * @example
+   * const profile = await client.admin.profile("node-1", { durationMs: 100 });
+   * console.log(profile.length);
+   */
+  async profile(
+    member: MemberRef,
+    options: ShardOptions & { readonly durationMs: number },
+  ): Promise<Uint8Array> {
+    const { durationMs, ...rest } = options;
+    check("durationMs", durationMs, durationRule);
+    const path = `${memberPath(member)}/profile?duration=${durationMs}`;
+    const call = { kind: "read", method: "GET", path, isLong: true } as const;
+    const timeoutMs = durationMs + defaultClientLimits.timeoutMs;
+    return (await this.#requester.send(...toShard(call, { timeoutMs, ...rest }))).body;
   }
 
   /**

@@ -3,6 +3,7 @@
  * within a deadline, an attempt limit and a retry budget. A write that got no response is retried
  * only with an idempotency key, so that it takes effect once.
  */
+
 import { randomUUID } from "node:crypto";
 import {
   concernsData,
@@ -30,6 +31,7 @@ import type { CallOptions, ClientLimits } from "./options.ts";
 import { pause } from "./pause.ts";
 import { isAboutCluster, type Picked, type Picker } from "./picking/picker.ts";
 import { backoffMs, judge, type RequestKind, RetryBudget } from "./picking/retry-policy.ts";
+import { traceHeaders } from "./trace-context.ts";
 
 export interface Call {
   readonly kind: RequestKind;
@@ -41,6 +43,8 @@ export interface Call {
   readonly prefersLeader?: boolean;
   /** Whether the call reads one key, which costs a node little however long it takes. */
   readonly isPointRead?: boolean;
+  /** Whether the node is silent for a long time by design, so an attempt has no limit of its own. */
+  readonly isLong?: boolean;
   /** Whether the call is a login, which needs no token and is exempt from `callsMax`. */
   readonly isLogin?: boolean;
   /** Statuses other than 2xx that aren't errors, such as 304, or 404 for a missing key. */
@@ -237,7 +241,8 @@ export class Requester {
     const { dispatcher, leader, limits } = this.#parts;
     const { call } = state;
     const remainingMs = Math.max(1, state.deadlineMs - performance.now());
-    const isReadWithOthers = call.kind === "read" && state.attempts < limits.attemptsMax;
+    const isReadWithOthers =
+      call.kind === "read" && !call.isLong && state.attempts < limits.attemptsMax;
     const attemptMs = isReadWithOthers
       ? Math.min(remainingMs, limits.readAttemptTimeoutMs)
       : remainingMs;
@@ -367,6 +372,7 @@ function requestHeaders(
   attemptMs: number,
 ): Record<string, string> {
   return {
+    ...traceHeaders(),
     ...call.headers,
     ...(idempotencyKey === null ? {} : { "idempotency-key": idempotencyKey }),
     [headers.timeoutMs]: String(nodeTimeoutMs(attemptMs)),

@@ -2,6 +2,7 @@
  * A watch that survives node failures. It tracks the last delivered revision and resumes after it
  * on another endpoint, so no change is lost or duplicated.
  */
+
 import {
   concernsNode,
   encodeKeyQuery,
@@ -34,6 +35,7 @@ import { pause } from "./pause.ts";
 import type { Picker } from "./picking/picker.ts";
 import { backoffMs } from "./picking/retry-policy.ts";
 import type { KeyRange } from "./requests.ts";
+import { traceHeaders } from "./trace-context.ts";
 
 /** Options of `watch`: a key or a range. Without either, all keys are watched. */
 export interface WatchOptions extends KeyRange {
@@ -247,7 +249,7 @@ async function connect(
       origin: url,
       path,
       method: "GET",
-      headers: token === null ? {} : { authorization: `Bearer ${token}` },
+      headers: { ...traceHeaders(), ...(token !== null && { authorization: `Bearer ${token}` }) },
       headersTimeout: limits.timeoutMs,
       bodyTimeout: SILENCE_MS,
       // Close the connection after the watch, so a retry through a Service can reach another node.

@@ -210,6 +210,16 @@ async () => {
 console.log((await client.admin.tenants()).tenants);
 },
 async () => {
+console.log((await client.admin.load()).members[0]?.clients);
+},
+async () => {
+await client.admin.setLogLevel({ level: "debug", durationMs: 60_000 });
+},
+async () => {
+const profile = await client.admin.profile("node-1", { durationMs: 100 });
+console.log(profile.length);
+},
+async () => {
 console.log((await client.admin.shards()).ranges);
 },
 async () => {

@@ -13,6 +13,7 @@ import "./pages/cluster/cluster.css";
 import "./pages/coordination/coordination.css";
 import "./pages/data/data.css";
 import "./pages/data/time-travel.css";
+import "./pages/load/load.css";
 import "./pages/security/security.css";
 import "./pages/backups/backups.css";
 import { start } from "./start.tsx";

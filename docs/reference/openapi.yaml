@@ -2820,6 +2820,500 @@ components:
           pattern: ^[0-9a-f]{8}$
           description: Rolling CRC-32 of all effects
       title: StateHash
+    StoreLoad:
+      type: object
+      required:
+        - members
+        - silent
+      properties:
+        members:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - shard
+              - periodMs
+              - total
+              - clients
+              - prefixes
+              - keys
+              - slow
+              - watches
+            properties:
+              name:
+                type: string
+              shard:
+                type: integer
+              periodMs:
+                type: number
+                description: "The period that the usage covers: 15 to 30 s"
+              total:
+                type: object
+                required:
+                  - requests
+                  - bytes
+                  - rows
+                  - ms
+                  - conflicts
+                properties:
+                  requests:
+                    type: number
+                    description: Number of requests
+                  bytes:
+                    type: number
+                    description: Size of the requests and the responses
+                  rows:
+                    type: number
+                    description: Number of keys that were scanned
+                  ms:
+                    type: number
+                    description: Sum of the requests' durations, without streams
+                  conflicts:
+                    type: number
+                    description: Number of writes whose condition didn't hold
+              clients:
+                type: array
+                items:
+                  type: object
+                  required:
+                    - subject
+                    - issuer
+                    - address
+                    - requests
+                    - bytes
+                    - rows
+                    - ms
+                    - conflicts
+                  properties:
+                    subject:
+                      type: string
+                    issuer:
+                      type: string
+                    tenant:
+                      type: string
+                      description: Prefix of the client's tenant
+                    address:
+                      type: string
+                      description: IP address from which the client has called
+                    requests:
+                      type: number
+                      description: Number of requests
+                    bytes:
+                      type: number
+                      description: Size of the requests and the responses
+                    rows:
+                      type: number
+                      description: Number of keys that were scanned
+                    ms:
+                      type: number
+                      description: Sum of the requests' durations, without streams
+                    conflicts:
+                      type: number
+                      description: Number of writes whose condition didn't hold
+              prefixes:
+                type: array
+                items:
+                  type: object
+                  required:
+                    - subject
+                    - requests
+                    - bytes
+                    - rows
+                    - ms
+                    - conflicts
+                  properties:
+                    key:
+                      type: string
+                      description: The key, when it is UTF-8
+                    keyBase64:
+                      type: string
+                      description: The key in base64, when it is not UTF-8
+                    subject:
+                      type: string
+                      description: The client that has caused most of this load, if one has
+                    requests:
+                      type: number
+                      description: Number of requests
+                    bytes:
+                      type: number
+                      description: Size of the requests and the responses
+                    rows:
+                      type: number
+                      description: Number of keys that were scanned
+                    ms:
+                      type: number
+                      description: Sum of the requests' durations, without streams
+                    conflicts:
+                      type: number
+                      description: Number of writes whose condition didn't hold
+                description: Estimated from samples. Prefixes are nested
+              keys:
+                type: array
+                items:
+                  type: object
+                  required:
+                    - subject
+                    - requests
+                    - bytes
+                    - rows
+                    - ms
+                    - conflicts
+                  properties:
+                    key:
+                      type: string
+                      description: The key, when it is UTF-8
+                    keyBase64:
+                      type: string
+                      description: The key in base64, when it is not UTF-8
+                    subject:
+                      type: string
+                      description: The client that has caused most of this load, if one has
+                    requests:
+                      type: number
+                      description: Number of requests
+                    bytes:
+                      type: number
+                      description: Size of the requests and the responses
+                    rows:
+                      type: number
+                      description: Number of keys that were scanned
+                    ms:
+                      type: number
+                      description: Sum of the requests' durations, without streams
+                    conflicts:
+                      type: number
+                      description: Number of writes whose condition didn't hold
+                description: Estimated from samples
+              slow:
+                type: array
+                items:
+                  type: object
+                  required:
+                    - at
+                    - method
+                    - kind
+                    - code
+                    - subject
+                    - issuer
+                    - address
+                    - bytes
+                    - rows
+                    - ms
+                    - stages
+                  properties:
+                    at:
+                      type: number
+                      description: When the request ended, in Unix milliseconds
+                    method:
+                      type: string
+                    kind:
+                      enum:
+                        - read
+                        - list
+                        - write
+                        - transaction
+                        - stream
+                        - admin
+                    code:
+                      type: string
+                      description: OK, CANCELED, or the error code
+                    subject:
+                      type: string
+                    issuer:
+                      type: string
+                    tenant:
+                      type: string
+                      description: Prefix of the client's tenant
+                    address:
+                      type: string
+                      description: IP address from which the client has called
+                    key:
+                      type: string
+                      description: The key, when it is UTF-8
+                    keyBase64:
+                      type: string
+                      description: The key in base64, when it is not UTF-8
+                    bytes:
+                      type: number
+                      description: Size of the requests and the responses
+                    rows:
+                      type: number
+                      description: Number of keys that were scanned
+                    ms:
+                      type: number
+                      description: Duration
+                    stages:
+                      type: object
+                      required:
+                        - receiving
+                        - admission
+                        - execution
+                        - leader
+                        - log
+                        - apply
+                        - shards
+                        - sending
+                      properties:
+                        receiving:
+                          type: number
+                          description: Receiving the request from the client
+                        admission:
+                          type: number
+                          description: Waiting for the client's turn, or for one of its limits
+                        execution:
+                          type: number
+                          description: Reading, encrypting and decrypting on this node
+                        leader:
+                          type: number
+                          description: Waiting for a leader to take a write, or to confirm a read
+                        log:
+                          type: number
+                          description: Replicating a write to the disks of a majority
+                        apply:
+                          type: number
+                          description: Waiting until this node has applied the log
+                        shards:
+                          type: number
+                          description: Waiting for another shard, or for shard 0's sequencer
+                        sending:
+                          type: number
+                          description: Encoding the response, and waiting for the client to read it
+                description: From the last ten minutes, the latest first
+              watches:
+                type: array
+                items:
+                  type: object
+                  required:
+                    - subject
+                    - issuer
+                    - keys
+                    - start
+                    - watches
+                    - behind
+                  properties:
+                    subject:
+                      type: string
+                    issuer:
+                      type: string
+                    keys:
+                      enum:
+                        - key
+                        - prefix
+                        - range
+                      description: "What is watched: the key `start`, the keys with that prefix, or [`start`, `end`)"
+                    start:
+                      type: object
+                      properties:
+                        key:
+                          type: string
+                          description: The key, when it is UTF-8
+                        keyBase64:
+                          type: string
+                          description: The key in base64, when it is not UTF-8
+                    end:
+                      type: object
+                      properties:
+                        key:
+                          type: string
+                          description: The key, when it is UTF-8
+                        keyBase64:
+                          type: string
+                          description: The key in base64, when it is not UTF-8
+                      description: Exclusive end of a range. Empty means no upper bound
+                    watches:
+                      type: integer
+                    behind:
+                      type: integer
+                      description: Revisions that haven't been sent to the slowest watch yet
+                description: Those that are furthest behind
+              resources:
+                type: object
+                required:
+                  - zone
+                  - cpuShare
+                  - cpuWaitShare
+                  - loopDelayMs
+                  - loopStallMs
+                  - syncMs
+                  - writeStallShare
+                  - compactionDebtBytes
+                  - cacheHitShare
+                  - links
+                properties:
+                  zone:
+                    type: string
+                    description: The member's zone. Empty if it has none
+                  cpuShare:
+                    type: number
+                    description: Share of the time in which the main thread ran, from 0 to 1
+                  cpuWaitShare:
+                    type: number
+                    description: Share of the time in which it had work, but got no processor
+                  loopDelayMs:
+                    type: number
+                    description: Mean delay of the event loop
+                  loopStallMs:
+                    type: number
+                    description: Longest delay of the event loop in the last minute
+                  syncMs:
+                    anyOf:
+                      - type: number
+                      - type: "null"
+                    description: Mean duration of a log write
+                  writeStallShare:
+                    type: number
+                    description: Share of the time in which RocksDB held back writes
+                  compactionDebtBytes:
+                    type: number
+                    description: Bytes that RocksDB has yet to rewrite
+                  cacheHitShare:
+                    anyOf:
+                      - type: number
+                      - type: "null"
+                    description: Share of RocksDB's blocks that came from its cache
+                  links:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - name
+                        - roundTripMs
+                      properties:
+                        name:
+                          type: string
+                        roundTripMs:
+                          type: number
+                    description: The shortest recent round trip to each member of the shard
+              delays:
+                type: object
+                required:
+                  - seconds
+                  - stages
+                  - shards
+                properties:
+                  seconds:
+                    type: integer
+                    description: Seconds in which a request was far slower than its size explains
+                  stages:
+                    type: object
+                    required:
+                      - receiving
+                      - admission
+                      - execution
+                      - leader
+                      - log
+                      - apply
+                      - shards
+                      - sending
+                    properties:
+                      receiving:
+                        type: number
+                        description: Receiving the request from the client
+                      admission:
+                        type: number
+                        description: Waiting for the client's turn, or for one of its limits
+                      execution:
+                        type: number
+                        description: Reading, encrypting and decrypting on this node
+                      leader:
+                        type: number
+                        description: Waiting for a leader to take a write, or to confirm a read
+                      log:
+                        type: number
+                        description: Replicating a write to the disks of a majority
+                      apply:
+                        type: number
+                        description: Waiting until this node has applied the log
+                      shards:
+                        type: number
+                        description: Waiting for another shard, or for shard 0's sequencer
+                      sending:
+                        type: number
+                        description: Encoding the response, and waiting for the client to read it
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - ms
+                      properties:
+                        shard:
+                          type: integer
+                        ms:
+                          type: number
+                    description: The typical time that a small request has waited for each shard
+        silent:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - why
+            properties:
+              name:
+                type: string
+              why:
+                type: string
+          description: Members that didn't respond, and why
+      title: StoreLoad
+    LogLevels:
+      type: object
+      required:
+        - members
+        - silent
+      properties:
+        members:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - level
+            properties:
+              name:
+                type: string
+              level:
+                type: string
+        silent:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - why
+            properties:
+              name:
+                type: string
+              why:
+                type: string
+          description: Members that didn't respond, and why
+      title: LogLevels
+    LogLevelBody:
+      type: object
+      required:
+        - level
+        - durationMs
+      properties:
+        level:
+          enum:
+            - trace
+            - debug
+            - info
+            - warn
+            - error
+            - fatal
+        durationMs:
+          type: integer
+          minimum: 1
+          maximum: 604800000
+          description: Time after which the setting `logLevel` applies again
+        member:
+          type: string
+          description: ID or name of the only member to change
+      additionalProperties: false
+      title: LogLevelBody
     Health:
       type: object
       required:
@@ -9642,6 +10136,152 @@ paths:
                 type: string
                 format: binary
                 description: The backup
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/load:
+    get:
+      operationId: getV1Load
+      summary: Get the busiest clients and keys of all nodes. A tenant gets only its own
+      description: Requires a token with any grant.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/StoreLoad"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/cluster/log-level:
+    put:
+      operationId: putV1ClusterLogLevel
+      summary: Change the members' log level for some time
+      description: Requires the verb `admin`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/LogLevelBody"
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LogLevels"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/cluster/members/{id}/profile:
+    get:
+      operationId: getV1ClusterMembersIdProfile
+      summary: Take a CPU profile of a member's main thread
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+            maximum: 30000
+          in: query
+          name: duration
+          required: false
+          description: Milliseconds to profile, less than the timeout. By default 3000
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
+            type: string
+          in: path
+          name: id
+          required: true
+          description: ID or name of the member
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: A `.cpuprofile` file
+          content:
+            application/json:
+              schema:
+                description: A `.cpuprofile` file
+                type: object
+                properties: {}
+                additionalProperties: true
         default:
           description: A problem document (RFC 9457)
           content:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 8997cc46921c5117c47259617430d85b
+# chart 528852ff0b762c572c58f6ff62fe89a9
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -167,6 +167,27 @@ export {
 export { defaultLimits, MEMBER_NAME_PATTERN } from "./limits.ts";
 export { containsLineage, type Fork, findFork, withoutIdleEpochs } from "./lineage.ts";
 export {
+  type ClientLoad,
+  type Delays,
+  type KeyLoad,
+  type LogLevelBody,
+  type LogLevels,
+  logLevelBodySchema,
+  logLevels,
+  logLevelsSchema,
+  type MemberLoad,
+  type RequestKind,
+  type Resources,
+  requestKinds,
+  type SlowRequest,
+  type StageName,
+  type StageTimes,
+  type StoreLoad,
+  storeLoadSchema,
+  type Usage,
+  workOf,
+} from "./load.ts";
+export {
   type ClusterHistory,
   clusterHistorySchema,
   type LeaderChange,

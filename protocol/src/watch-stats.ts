@@ -7,8 +7,8 @@ import { type DocumentOf, jsonKey, jsonObject, keyFields } from "./schema.ts";
 export const WATCH_GROUPS_MAX = 100;
 
 /** All watches of one client for the same keys. */
-export type WatchGroup = DocumentOf<typeof group>;
-const group = jsonObject({
+export type WatchGroup = DocumentOf<typeof watchGroupSchema>;
+export const watchGroupSchema = jsonObject({
   subject: Type.String(),
   issuer: Type.String(),
   keys: Type.Enum(["key", "prefix", "range"], {
@@ -27,7 +27,9 @@ export type MemberWatches = DocumentOf<typeof memberWatches>;
 const memberWatches = jsonObject({
   name: Type.String(),
   open: integer("Total number of watches, including those that `groups` omits"),
-  groups: Type.Array(group, { description: "By client and keys; the furthest behind come first" }),
+  groups: Type.Array(watchGroupSchema, {
+    description: "By client and keys; the furthest behind come first",
+  }),
 });
 
 /** Response to `GET /v1/cluster/watches`. */

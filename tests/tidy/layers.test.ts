@@ -120,6 +120,7 @@ const homes: Readonly<Record<string, RegExp>> = {
   "prom-client": /^(node\/src\/metrics|operator\/src\/controller)\//,
   "@aws-sdk/client-s3": /^node\/src\/backup\/stores\/s3-/,
   "age-encryption": /^(node|cli)\/src\/backup\//,
+  "@opentelemetry/api": /^node\/src\/server\/tracing\//,
   croner: /^node\/src\/backup\//,
   "@kubernetes/client-node": /^operator\/src\/kube\//,
 };

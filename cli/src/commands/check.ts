@@ -2,6 +2,7 @@
  * `kv check`: queries all members, applies the health rules that the console also uses, and reports
  * what it couldn't check.
  */
+
 import type { KVStoreClient, ShardOptions } from "@kvcluster/client";
 import {
   type Finding,
@@ -9,6 +10,7 @@ import {
   findClusterProblems,
   findSecurityProblems,
   findShardProblems,
+  findSlowness,
   findStoreBackupProblems,
   operatedBy,
   rolledBackMember,
@@ -22,6 +24,8 @@ import type {
   ClusterSecurity,
 } from "@kvcluster/protocol";
 import { describePoint, findFork } from "@kvcluster/protocol";
+import { codeOf } from "../exit-codes.ts";
+import { printable } from "../output/load-tables.ts";
 import { createClient, type Session } from "../session.ts";
 import {
   atEach,
@@ -215,7 +219,7 @@ export function diagnose(observed: Observations): readonly Finding[] {
   return sortFindings([
     ...findings,
     ...findMissingDetails(observed),
-    ...new Map(problems.map((one) => [one.message, one])).values(),
+    ...problems,
     ...findSecurityProblems(security, operatedBy(best.cluster.members)),
     ...findAccessProblems(rules),
   ]);
@@ -294,10 +298,30 @@ async function checkShards(
   ]);
 }
 
+/** Names the causes of slowness, and the members whose speed is unknown. */
+async function checkSpeed(session: Session): Promise<readonly Finding[]> {
+  // Version 0.1.0 doesn't measure its load, which must not fail the check during an upgrade.
+  const unchecked = (name: string, impact: string, isOld: boolean): Finding => ({
+    severity: isOld ? "advice" : "unknown",
+    message: `The speed of ${name} couldn't be checked`,
+    impact,
+    remedy: isOld ? "Upgrade it." : "If it's running, check its CPU time and its network.",
+  });
+  try {
+    const load = await session.withClient(({ admin }) => admin.load());
+    const silent = load.silent.map(({ name, why }) =>
+      unchecked(name, `It sent no report: ${why}.`, /unknown query|doesn't serve GET/.test(why)),
+    );
+    return [...findSlowness(load), ...silent];
+  } catch (error) {
+    return [unchecked("the store", messageOf(error), codeOf(error) === "NOT_FOUND")];
+  }
+}
+
 async function printFinding(session: Session, finding: Finding): Promise<void> {
   const { severity, message, impact, remedy, command, runbook } = finding;
-  await session.printLine(`${session.paint(styles[severity], severity)}: ${message}`);
-  await session.printLine(`  ${impact}\n  ${remedy}`);
+  await session.printLine(`${session.paint(styles[severity], severity)}: ${printable(message)}`);
+  await session.printLine(`  ${printable(impact)}\n  ${remedy}`);
   if (command !== undefined) await session.printLine(`  Command: ${command}`);
   if (runbook !== undefined) await session.printLine(`  Runbook: ${RUNBOOKS}/${runbook}.md`);
 }
@@ -305,7 +329,8 @@ async function printFinding(session: Session, finding: Finding): Promise<void> {
 export async function check(session: Session): Promise<void> {
   const given = await queryEndpoints(session);
   const isSharded = responsesOf(given).some(({ cluster }) => cluster.shard !== undefined);
-  const findings = await (isSharded ? checkShards : checkCluster)(session, given);
+  const checks = [(isSharded ? checkShards : checkCluster)(session, given), checkSpeed(session)];
+  const findings = sortFindings((await Promise.all(checks)).flat());
   if (session.wantsDocuments) await session.printDocument(findings);
   else for (const finding of findings) await printFinding(session, finding);
   const countOf = (...severities: readonly Severity[]): number =>

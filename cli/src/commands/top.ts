@@ -1,12 +1,15 @@
-/** `kv top`: shows the members and the write rate, and refreshes them until Ctrl-C. */
+/** `kv top`: shows the members and who causes their load, and refreshes that until Ctrl-C. */
 
 import type { ShardOptions } from "@kvcluster/client";
+import type { LoadOrder } from "@kvcluster/client/health";
 import { pause } from "@kvcluster/client/internal";
-import type { ClusterStatus, NodeStatus } from "@kvcluster/protocol";
+import type { ClusterStatus, NodeStatus, StoreLoad } from "@kvcluster/protocol";
 import type { Command } from "commander";
+import { codeOf, UsageError } from "../exit-codes.ts";
 import { actionOf, type Session } from "../session.ts";
 import { parseCount, parseDuration } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
+import { messageOf } from "./cluster.ts";
 import { withStops } from "./lock.ts";
 import { givenShard, isSharded, SHARD_OPTION } from "./shard-choice.ts";
 
@@ -40,21 +43,29 @@ async function takeSample(session: Session, at: ShardOptions): Promise<Sample> {
   });
 }
 
-async function print(session: Session, before: Sample | null, now: Sample): Promise<void> {
+function documentOf(before: Sample | null, now: Sample): object {
+  const { shard, leader, node, members } = now.cluster;
+  const writes = rateOf(before, now);
+  return {
+    ...(shard !== undefined && { shard }),
+    leader: leader?.name ?? null,
+    term: node.term,
+    revision: node.revision,
+    keys: now.node.keys,
+    stateBytes: now.node.stateBytes,
+    writesPerSecond: writes === "-" ? null : Number(writes),
+    members: members.map(({ name, role, healthy }) => ({ name, role, healthy })),
+  };
+}
+
+async function printMembers(session: Session, before: Sample | null, now: Sample): Promise<void> {
   const { cluster, node, latencyMs } = now;
   const writes = rateOf(before, now);
   const { keys, stateBytes } = node;
   const { shard } = cluster;
   const { revision, commitIndex, term } = cluster.node;
   const leader = cluster.leader?.name ?? null;
-  if (session.wantsDocuments) {
-    const members = cluster.members.map(({ name, role, healthy }) => ({ name, role, healthy }));
-    const writesPerSecond = writes === "-" ? null : Number(writes);
-    const stats = { leader, term, revision, keys, stateBytes, writesPerSecond, members };
-    return await session.printDocument(shard === undefined ? stats : { shard, ...stats });
-  }
   const { formatBytes } = await import("@kvcluster/client/health");
-  if (session.isTerminal) await session.printText(CLEAR);
   await session.printFields([
     ...(shard === undefined ? [] : [["shard", String(shard)]]),
     ["leader", leader ?? session.paint("red", "none"), "term", String(term)],
@@ -72,21 +83,76 @@ async function print(session: Session, before: Sample | null, now: Sample): Prom
   await session.printTable([["NAME", "ROLE", "HEALTHY", "BEHIND"], ...rows]);
 }
 
+/** What one refresh shows. The samples are null for a tenant, which may not see the members. */
+interface Screen {
+  readonly before: Sample | null;
+  readonly now: Sample | null;
+  readonly report: StoreLoad;
+  readonly by: LoadOrder;
+  readonly limit: number;
+}
+
+async function print(session: Session, { before, now, report, by, limit }: Screen): Promise<void> {
+  const { findSlowness, summarizeLoad } = await import("@kvcluster/client/health");
+  const { loadTables, printable, resourceTable } = await import("../output/load-tables.ts");
+  const load = { ...summarizeLoad(report.members, by), silent: report.silent };
+  if (session.wantsDocuments)
+    return await session.printDocument({ ...(now && documentOf(before, now)), load });
+  if (session.isTerminal) await session.printText(CLEAR);
+  if (now !== null) await printMembers(session, before, now);
+  // Scripts rely on the output of `-o value`, which has only the members.
+  if (session.format === "value") return;
+  const tables = loadTables(load).map((rows) => rows.slice(0, 1 + limit));
+  for (const table of [resourceTable(report.members), ...tables]) {
+    if (table.length === 1) continue;
+    await session.printLine("");
+    await session.printTable(table);
+  }
+  // These come last, so that a short terminal shows them.
+  const warnings = [
+    ...findSlowness(report).map(({ message }) => message),
+    ...report.silent.map(({ name, why }) => `The load of ${name} is missing: ${why}`),
+  ].map(printable);
+  if (warnings.length > 0)
+    await session.printLine(session.paint("yellow", `\n${warnings.join("\n")}`));
+}
+
+/** Returns the shard whose members to show, or null if the caller isn't an administrator. */
+async function chooseShard(session: Session): Promise<ShardOptions | null> {
+  try {
+    return givenShard(session) ?? ((await session.withClient(isSharded)) ? { shard: 0 } : {});
+  } catch (error) {
+    if (codeOf(error) === "FORBIDDEN") return null;
+    throw error;
+  }
+}
+
 interface TopFlags {
   readonly interval: string;
   readonly count?: string;
+  readonly by: string;
+  readonly limit: string;
 }
 
 async function top(session: Session, _words: readonly string[], flags: TopFlags): Promise<void> {
   const intervalMs = parseDuration(flags.interval, "--interval") * 1_000;
   const { count } = flags;
   const rounds = count === undefined ? Number.POSITIVE_INFINITY : parseCount(count, "--count");
-  const at = givenShard(session) ?? ((await session.withClient(isSharded)) ? { shard: 0 } : {});
+  const limit = parseCount(flags.limit, "--limit");
+  const { loadOrders } = await import("@kvcluster/client/health");
+  const by = loadOrders.find((one) => one === flags.by);
+  if (by === undefined) throw new UsageError(`--by must be one of ${loadOrders.join(", ")}`);
+  const at = await chooseShard(session);
+  const withoutLoad = (error: unknown): StoreLoad => {
+    if (at === null) throw error;
+    return { members: [], silent: [{ name: "the store", why: messageOf(error) }] };
+  };
   await withStops(async ({ interrupt: { signal } }) => {
     let before: Sample | null = null;
     for (let round = 1; !signal.aborted; round += 1) {
-      const now = await takeSample(session, at);
-      await print(session, before, now);
+      const now = at && (await takeSample(session, at));
+      const report = await session.withClient(({ admin }) => admin.load()).catch(withoutLoad);
+      await print(session, { before, now, report, by, limit });
       if (round >= rounds) return;
       before = now;
       await pause(intervalMs, signal);
@@ -97,10 +163,12 @@ async function top(session: Session, _words: readonly string[], flags: TopFlags)
 export function addTopCommand(program: Command, streams: CliStreams): void {
   program
     .command("top")
-    .description("show the members and the write rate, until Ctrl-C")
+    .description("show the members, the busiest clients and keys, and slow requests, until Ctrl-C")
+    .option("--by <order>", "sort by time, requests, bytes or rows", "time")
+    .option("--limit <n>", "rows in each table", "5")
     .option("--interval <time>", "time between updates: 2s, 1m", "2s")
     .option("--count <n>", "stop after n updates")
     .option(...SHARD_OPTION)
-    .addHelpText("after", "\nExample:\n  kv top --interval 10s")
+    .addHelpText("after", "\nExample:\n  kv top --by bytes --count 1")
     .action(actionOf(streams, top));
 }

@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { Auth } from "@kvcluster/client";
+import type { Auth, KVStoreClient } from "@kvcluster/client";
 import type { Command } from "commander";
 import { messageOf } from "../commands/cluster.ts";
 import { withStops } from "../commands/lock.ts";
@@ -30,6 +30,7 @@ const LOG_BYTES_MAX = 134_217_728;
 /** Time limit for downloading a whole log, even over a slow connection. */
 const LOG_SECONDS_MAX = 240;
 const METRICS_PORT = 8000;
+const PROFILE_MS = 2000;
 const METRICS_MS_MAX = 10_000;
 
 const kinds = [
@@ -153,19 +154,24 @@ function nodesOf(
   collection: Collection,
   reached: ReachedCluster | Error,
 ): Record<string, Contents> {
+  const ask = (at: number, task: (client: KVStoreClient) => Promise<unknown>) => async () => {
+    if (reached instanceof Error) throw reached;
+    const { options } = reached;
+    const endpoints = [options.endpoints].flat()[at] ?? "";
+    await using client = await createClient({ ...options, endpoints });
+    return await task(client);
+  };
+  const status = async (client: KVStoreClient) => ({
+    node: await client.status(),
+    cluster: await client.cluster(),
+  });
+  const profile = (pod: string) => async (client: KVStoreClient) =>
+    new TextDecoder().decode(await client.admin.profile(pod, { durationMs: PROFILE_MS }));
   return Object.fromEntries(
-    collection.members.flatMap((pod, i) => [
+    collection.members.flatMap((pod, at) => [
       [`nodes/${pod}.metrics.txt`, () => readMetrics(collection, pod)],
-      [
-        `nodes/${pod}.status.yaml`,
-        async () => {
-          if (reached instanceof Error) throw reached;
-          const { options } = reached;
-          const endpoints = [options.endpoints].flat()[i] ?? "";
-          await using client = await createClient({ ...options, endpoints });
-          return { node: await client.status(), cluster: await client.cluster() };
-        },
-      ],
+      [`nodes/${pod}.status.yaml`, ask(at, status)],
+      [`nodes/${pod}.cpuprofile`, ask(at, profile(pod))],
     ]),
   );
 }
@@ -281,7 +287,7 @@ async function pack<T>(
 export function addSupportBundleCommand(program: Command, parts: PluginParts): void {
   program
     .command("support-bundle [file]")
-    .description("collect logs, objects, events, status and metrics in one file, without secrets")
+    .description("collect logs, objects, events, status, metrics and CPU profiles, without secrets")
     .summary("collect diagnostics in one file")
     .action(actionOf(parts.streams, (session, words) => makeBundle(session, words, parts)));
 }

@@ -25,9 +25,11 @@ export interface Finding {
 
 const RANKS = { critical: 0, warning: 1, unknown: 2, advice: 3 } as const;
 
-/** Sorts findings, the most severe first. Equally severe ones keep their order. */
+/** Sorts findings, the most severe first. Of those with one message, the first is kept. */
 export function sortFindings(findings: readonly Finding[]): readonly Finding[] {
-  return findings.toSorted((a, b) => RANKS[a.severity] - RANKS[b.severity]);
+  const isFirst = ({ message }: Finding, at: number): boolean =>
+    findings.findIndex((one) => one.message === message) === at;
+  return findings.filter(isFirst).sort((a, b) => RANKS[a.severity] - RANKS[b.severity]);
 }
 
 /** Returns a kubectl command for the cluster's namespace, or undefined outside Kubernetes. */

@@ -25,6 +25,17 @@ export {
 } from "./cluster.ts";
 export { describeRotation, describeUse, type KeyUse, keyUses } from "./encryption-keys.ts";
 export { type Finding, type Severity, sortFindings } from "./finding.ts";
+export {
+  formatRate,
+  type LoadOrder,
+  type LoadSummary,
+  loadOrders,
+  longestStage,
+  showClient,
+  showKey,
+  showWatched,
+  summarizeLoad,
+} from "./load.ts";
 export { type Operated, operatedBy } from "./operator-managed.ts";
 export {
   type CertificateHealth,
@@ -42,4 +53,5 @@ export {
   describeRange,
   findShardProblems,
 } from "./shards.ts";
+export { findSlowness } from "./slowness.ts";
 export { sumTenants, type TenantTotals } from "./tenants.ts";

@@ -34,12 +34,14 @@ import {
   type LeaseRenewal,
   type LeaseSummary,
   type ListItem,
+  type LogLevels,
   leaderResponseSchema,
   leaseDetailsSchema,
   leaseListSchema,
   leaseRenewalSchema,
   leaseSummarySchema,
   listPageSchema,
+  logLevelsSchema,
   type MemberList,
   memberListSchema,
   type NodeIdentity,
@@ -57,8 +59,10 @@ import {
   roleListSchema,
   type ShardsResponse,
   type StateHash,
+  type StoreLoad,
   shardsResponseSchema,
   stateHashSchema,
+  storeLoadSchema,
   transactionResponseSchema,
   type UserInfo,
   type UserList,
@@ -176,6 +180,8 @@ export const decodeUsers: Decode<UserList> = documentOf(userListSchema, "UserLis
 export const decodeRole: Decode<RoleInfo> = documentOf(roleInfoSchema, "RoleInfo");
 export const decodeRoles: Decode<RoleList> = documentOf(roleListSchema, "RoleList");
 export const decodeKeyLocation: Decode<KeyLocation> = documentOf(keyLocationSchema, "KeyLocation");
+export const decodeStoreLoad: Decode<StoreLoad> = documentOf(storeLoadSchema, "StoreLoad");
+export const decodeLogLevels: Decode<LogLevels> = documentOf(logLevelsSchema, "LogLevels");
 export const decodeClusterTenants: Decode<ClusterTenants> = documentOf(
   clusterTenantsSchema,
   "ClusterTenants",

@@ -8,6 +8,7 @@ export type IconName =
   | "clock"
   | "cluster"
   | "data"
+  | "load"
   | "lock"
   | "person"
   | "shield"
@@ -29,6 +30,7 @@ const drawings: Readonly<Record<IconName, string>> = {
     "M8 1.5a2 2 0 1 0 0 4 2 2 0 0 0 0-4zM3.5 10a2 2 0 1 0 0 4 2 2 0 0 0 0-4zM12.5 10a2 2 0 " +
     "1 0 0 4 2 2 0 0 0 0-4zM7 5.3 4.5 10.2M9 5.3l2.5 4.9M5.5 12h5",
   data: "M2.5 4h3M2.5 8h3M2.5 12h3M8 4h5.5M8 8h5.5M8 12h5.5",
+  load: "M1.5 8.5h3l2-5.5 3 10 2-4.5h3",
   lock:
     "M4.5 7h7A1.5 1.5 0 0 1 13 8.5V12a1.5 1.5 0 0 1-1.5 1.5h-7A1.5 1.5 0 0 1 3 12V8.5A1.5 " +
     "1.5 0 0 1 4.5 7zM5.2 7V5a2.8 2.8 0 0 1 5.6 0v2",

@@ -3,7 +3,7 @@ import type { Verb } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import type { IconName } from "../components/icon.tsx";
 import { lazy } from "../components/lazy.tsx";
-import { may } from "../session.ts";
+import { may, session } from "../session.ts";
 
 export interface Page {
   /** The page's name in the URL, such as `cluster` in `/console/cluster`. */
@@ -14,8 +14,8 @@ export interface Page {
   readonly needs: Verb | null;
   /** Additional permission verbs that a user must have to be offered the page. */
   readonly alsoNeeds?: readonly Verb[];
-  /** Hides the page from the navigation. Its URL still works. */
-  readonly isUnfinished?: true;
+  /** Offers the page also to a user that may read all of its tenant. */
+  readonly isForTenants?: true;
   readonly Shown: (props: object) => JSX.Element;
 }
 
@@ -33,6 +33,14 @@ export const pages: readonly Page[] = [
     icon: "data",
     needs: "read",
     Shown: lazy(() => import("../pages/data/data-page.tsx").then((it) => it.DataPage)),
+  },
+  {
+    name: "load",
+    title: "Load",
+    icon: "load",
+    needs: "admin",
+    isForTenants: true,
+    Shown: lazy(() => import("../pages/load/load-page.tsx").then((it) => it.LoadPage)),
   },
   {
     name: "coordination",
@@ -67,10 +75,20 @@ export const pages: readonly Page[] = [
   },
 ];
 
+/** Whether the user may read all of a namespace, or of the only prefix that it has access to. */
+function isTenant(): boolean {
+  if (session.value.type !== "signedIn" || !may("read")) return false;
+  const { namespace, grants } = session.value.access;
+  if (namespace === undefined)
+    return grants.every(({ prefix }) => prefix && prefix === grants[0]?.prefix);
+  return grants.some(({ prefix, verbs }) => prefix === "" && verbs.includes("read"));
+}
+
 /** Returns the pages that the user's permissions allow. */
 export function offeredPages(): readonly Page[] {
   return pages.filter(
-    ({ needs, alsoNeeds = [], isUnfinished }) =>
-      isUnfinished !== true && [needs, ...alsoNeeds].every((verb) => verb === null || may(verb)),
+    ({ needs, alsoNeeds = [], isForTenants }) =>
+      (isForTenants && isTenant()) ||
+      [needs, ...alsoNeeds].every((verb) => verb === null || may(verb)),
   );
 }

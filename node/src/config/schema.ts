@@ -3,7 +3,12 @@
  * flags, environment variables and the reference are generated from it. Values that users have no
  * reason to change belong in tuning.ts.
  */
-import { type DocumentOf, defaultLimits, MEMBER_NAME_PATTERN } from "@kvcluster/protocol";
+import {
+  type DocumentOf,
+  defaultLimits,
+  logLevels,
+  MEMBER_NAME_PATTERN,
+} from "@kvcluster/protocol";
 import Type from "typebox";
 import { bytes, gibibyte, mebibyte, milliseconds, number, oneOf, section, text } from "./fields.ts";
 
@@ -481,6 +486,22 @@ const backupSchema = section({
   }),
 });
 
+const hidden = { values: ["hidden", "shown"], default: "hidden" } as const;
+
+const monitoringSchema = section({
+  slowRequestMs: milliseconds("Duration from which a request is logged as slow.", {
+    min: 1,
+    max: 3_600_000,
+    default: 100,
+  }),
+  keysInLogs: oneOf("Whether the log names the first key of a slow request.", hidden),
+  keysInTraces: oneOf("Whether a trace names the first keys of a request.", hidden),
+  tenantsInMetrics: oneOf(
+    "Whether each tenant has metrics with its name. The metrics port has no authentication.",
+    hidden,
+  ),
+});
+
 /** The schema of all of a node's settings. */
 export const configSchema = Type.Object(
   {
@@ -495,10 +516,11 @@ export const configSchema = Type.Object(
         "container's limit or, without one, the machine's memory.",
       { min: 0, max: 1024 * gibibyte, default: 0 },
     ),
-    logLevel: oneOf("Minimum log level.", {
-      values: ["trace", "debug", "info", "warn", "error", "fatal"],
+    logLevel: oneOf("Minimum log level. `kv log-level` changes it without a restart.", {
+      values: logLevels,
       default: "info",
     }),
+    monitoring: monitoringSchema,
     keyRingFile: text("Key ring with the keys that encrypt values (mode 0600).", { reloads: true }),
     keyService: section({
       socket: text(

@@ -7,7 +7,13 @@
 import type { ClientLimitName, RestorePoint, ShardBackupStatus } from "@kvcluster/protocol";
 import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
-import type { Identity, NodePhase, ReplicaStatus, StorageStats } from "../replica/index.ts";
+import type {
+  EngineStats,
+  Identity,
+  NodePhase,
+  ReplicaStatus,
+  StorageStats,
+} from "../replica/index.ts";
 import type {
   AuditStats,
   MemoryUsage,
@@ -55,6 +61,13 @@ export interface Snapshot {
   /** Requests rejected because their client was at its limit. */
   readonly limited: ReadonlyMap<ClientLimitName, number>;
   readonly tenants: readonly NamedUsage[];
+  /** Whether tenants' names may be labels. */
+  readonly namesTenants: boolean;
+  readonly engine: EngineStats | null;
+  readonly slowRequests: number;
+  readonly loopStallMs: number;
+  /** For how long the main thread has waited for a processor. NaN if it's unknown. */
+  readonly runQueueMs: number;
   /** The sharding statistics, or null unless the store has several shards. */
   readonly sharding: ShardingStats | null;
   /** The backup statistics, or null if backups are off. Only the leader has a status. */

@@ -2,5 +2,5 @@
 
 export type { MetricDoc } from "./definition.ts";
 export { EVENT_LOOP_SAMPLE_MS } from "./event-loop.ts";
-export { createMetrics, type Metrics, metricGroups, type Work } from "./metrics.ts";
+export { Metrics, type MetricsSources, metricGroups, type Work } from "./metrics.ts";
 export { type MetricsServer, startMetricsServer } from "./metrics-server.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { leaderStatus, makeSources, parseExposition } from "../../testing/metrics/metrics.ts";
-import { createMetrics } from "./metrics.ts";
+import { Metrics } from "./metrics.ts";
 import {
   type MetricsServer,
   type MetricsServerOptions,
@@ -23,7 +23,7 @@ interface Running extends AsyncDisposable {
 }
 
 async function start(render?: () => Promise<string>): Promise<Running> {
-  const metrics = createMetrics(makeSources(() => leaderStatus));
+  const metrics = new Metrics(makeSources(() => leaderStatus));
   const errors: Error[] = [];
   const server = await startMetricsServer({
     host: "127.0.0.1",

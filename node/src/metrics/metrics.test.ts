@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sampleBackupStatus } from "../../testing/archive/sample-status.ts";
 import { leaderStatus, makeSources, parseExposition } from "../../testing/metrics/metrics.ts";
-import { createMetrics, metricGroups } from "./metrics.ts";
+import { Metrics, metricGroups } from "./metrics.ts";
 
 const docs = metricGroups.flatMap(({ metrics }) => metrics);
 
 test("/metrics is in Prometheus text format, with each metric's documented type", async () => {
-  const metrics = createMetrics(makeSources(() => leaderStatus));
-  metrics.finished({ method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.002 });
+  const metrics = new Metrics(makeSources(() => leaderStatus));
+  metrics.finished("GET", "/v1/kv", { kind: "list", code: "OK", durationMs: 2 });
   const page = parseExposition(await metrics.render());
   for (const doc of docs) {
     const parsed = page.get(doc.name);
@@ -23,8 +23,8 @@ test("/metrics is in Prometheus text format, with each metric's documented type"
 });
 
 test("each metric has its documented labels, with only a few values", async () => {
-  const metrics = createMetrics(makeSources(() => leaderStatus));
-  metrics.finished({ method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.002 });
+  const metrics = new Metrics(makeSources(() => leaderStatus));
+  metrics.finished("GET", "/v1/kv", { kind: "list", code: "OK", durationMs: 2 });
   const page = parseExposition(await metrics.render());
   for (const doc of docs) {
     const samples = [...(page.get(doc.name)?.samples.keys() ?? [])];
@@ -41,7 +41,7 @@ test("each metric has its documented labels, with only a few values", async () =
 });
 
 test("each Prometheus metric reports the node's current value, in the unit that the metric's name states", async () => {
-  const page = parseExposition(await createMetrics(makeSources(() => leaderStatus)).render());
+  const page = parseExposition(await new Metrics(makeSources(() => leaderStatus)).render());
   const value = (name: string, labels = ""): number | undefined =>
     page.get(name)?.samples.get(name + labels);
   const expected: readonly (readonly [string, string, number])[] = [
@@ -90,7 +90,7 @@ test("each Prometheus metric reports the node's current value, in the unit that 
 });
 
 test("a blank node serves metrics, and omits unknown values instead of using 0", async () => {
-  const page = parseExposition(await createMetrics(makeSources(null)).render());
+  const page = parseExposition(await new Metrics(makeSources(null)).render());
   const samples = (name: string): number | undefined => page.get(name)?.samples.size;
   for (const name of ["kvcluster_keys", "kvcluster_has_leader", "kvcluster_node_info"]) {
     assert.equal(samples(name), 0, name);
@@ -101,7 +101,7 @@ test("a blank node serves metrics, and omits unknown values instead of using 0",
 
 test("each scrape reads the node's state exactly once", async () => {
   let reads = 0;
-  const metrics = createMetrics(
+  const metrics = new Metrics(
     makeSources(() => {
       reads += 1;
       const state = { ...leaderStatus.state, keys: reads };
@@ -117,7 +117,7 @@ test("each scrape reads the node's state exactly once", async () => {
 
 test("a failed scrape doesn't affect the next one", async () => {
   let broken = true;
-  const metrics = createMetrics(
+  const metrics = new Metrics(
     makeSources(() => {
       if (broken) throw new Error("not now");
       return leaderStatus;
@@ -130,14 +130,14 @@ test("a failed scrape doesn't affect the next one", async () => {
 
 test("the metrics of a removed peer disappear", async () => {
   const status = structuredClone(leaderStatus);
-  const metrics = createMetrics(makeSources(() => status));
+  const metrics = new Metrics(makeSources(() => status));
   assert.match(await metrics.render(), /kvcluster_peer_lag_entries\{peer="node-3"\}/);
   Object.assign(status.raft, { progress: status.raft.progress.slice(0, 1) });
   assert.doesNotMatch(await metrics.render(), /kvcluster_peer_lag_entries\{peer="node-3"\}/);
 });
 
 test("storage latencies are recorded in their histograms as they are observed", async () => {
-  const metrics = createMetrics(makeSources(() => leaderStatus));
+  const metrics = new Metrics(makeSources(() => leaderStatus));
   metrics.observeLogSync(0.003, 1, 100);
   metrics.observeLogSync(20, 1, 100);
   metrics.observeApply(0.0002);
@@ -161,7 +161,7 @@ test("metric names follow the Prometheus conventions", () => {
 });
 
 test("the metric history continues while the process is out of file descriptors", (t) => {
-  const metrics = createMetrics(makeSources(() => leaderStatus));
+  const metrics = new Metrics(makeSources(() => leaderStatus));
   metrics.keepHistory(0);
   t.mock.method(process.memoryUsage, "rss", () => {
     throw new Error("EMFILE: too many open files, uv_resident_set_memory");
@@ -173,7 +173,7 @@ test("the metric history continues while the process is out of file descriptors"
 
 test("every sample from a node of a sharded store has a shard label", async () => {
   const hot = { shard: 1 };
-  const metrics = createMetrics({
+  const metrics = new Metrics({
     ...makeSources(() => leaderStatus),
     shard: 0,
     sharding: () => ({
@@ -182,7 +182,7 @@ test("every sample from a node of a sharded store has a shard label", async () =
       hotspots: [hot, hot, { shard: 0 }],
     }),
   });
-  metrics.finished({ method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.002 });
+  metrics.finished("GET", "/v1/kv", { kind: "list", code: "OK", durationMs: 2 });
   const page = parseExposition(await metrics.render());
   const samples = [...page.values()].flatMap((metric) => [...metric.samples]);
   for (const [sample] of samples) assert.match(sample, /[{,]shard="0"/);
@@ -205,7 +205,7 @@ test("backup metrics are absent while a node can't know them", async () => {
   const leader = { ...sampleBackupStatus(1e9), problems };
   const scrape = async (status: typeof leader | null): Promise<string[]> => {
     const backup = { status, gaps: 1, requests: [{ call: "put", outcome: "ok", count: 7 }] };
-    const page = await createMetrics({ ...makeSources(null), backup: () => backup }).render();
+    const page = await new Metrics({ ...makeSources(null), backup: () => backup }).render();
     return page.match(/(?<=^kvcluster_backup_).*/gm) ?? [];
   };
   const counters = ["gaps_total 1", 'requests_total{call="put",outcome="ok"} 7'];

@@ -3,13 +3,13 @@
  * which are recorded as they happen. This file owns the only registry; nothing is registered
  * globally.
  */
-import type { MemberHistory } from "@kvcluster/protocol";
+
+import type { MemberHistory, Resources } from "@kvcluster/protocol";
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
-import type { RequestMetrics } from "../api/http/index.ts";
 import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
 import type { NodeService } from "../replica/index.ts";
-import type { WatchStats } from "../service/index.ts";
+import type { RequestMetrics, WatchStats } from "../service/index.ts";
 import type { TransportStats } from "../transport/index.ts";
 import { accessMetrics, encryptionMetrics, processMetrics } from "./access-metrics.ts";
 import { backupMetrics } from "./backup-metrics.ts";
@@ -28,10 +28,13 @@ import { peerMetrics } from "./peer-metrics.ts";
 import { leaseMetrics, replicaMetrics, watchMetrics } from "./replica-metrics.ts";
 import {
   createRequestRecorder,
+  kindDurationDoc,
   type RequestRecorder,
   requestCountDoc,
   requestDurationDoc,
 } from "./request-recorder.ts";
+import { resourceMetrics } from "./resource-metrics.ts";
+import { type Reading, ResourceSampler, readThreadTimes } from "./resource-sampler.ts";
 import { shardMetrics } from "./shard-metrics.ts";
 import { tenantMetrics } from "./tenant-metrics.ts";
 
@@ -50,6 +53,9 @@ export interface MetricsSources {
   readonly memory: () => Snapshot["memory"];
   readonly limited: () => Snapshot["limited"];
   readonly tenants: () => Snapshot["tenants"];
+  readonly namesTenants: boolean;
+  readonly engine: () => Snapshot["engine"];
+  readonly slowRequests: () => number;
   readonly audit: () => Snapshot["audit"];
   /** The setting `sharding.shard`. Unless it's -1, every sample has it as a label. */
   readonly shard: number;
@@ -60,28 +66,12 @@ export interface MetricsSources {
 /** The requests that a node has finished, and what it has appended to its log, since its start. */
 export type Work = Record<"requests" | "entries" | "logBytes", number>;
 
-export interface Metrics extends MetricsPage, RequestMetrics {
-  readonly work: Readonly<Work>;
-  /** Records the time from submitting a log write until the end of its sync. */
-  observeLogSync(seconds: number, entries: number, bytes: number): void;
-  /** Records how long it took to apply a batch of entries to the state. */
-  observeApply(seconds: number): void;
-  readonly eventLoop: Pick<EventLoopDelay, "sample">;
-  /**
-   * Updates the metric history. Call it every second.
-   * @param nowMs the time since 1970
-   */
-  keepHistory(nowMs: number): void;
-  /** Returns this node's metric history: the intervals that ended after `sinceMs`. */
-  history(everyMs: number, sinceMs: number): MemberHistory;
-}
-
 const logSyncDoc: MetricDoc = {
   name: "kvcluster_log_sync_duration_seconds",
   type: "histogram",
   unit: "seconds",
   labels: [],
-  help: "Latency of Raft log writes, including fdatasync. Every write waits for it.",
+  help: "Latency of Raft log writes, including fdatasync, without stalls of the event loop.",
 };
 
 const applyDoc: MetricDoc = {
@@ -95,6 +85,7 @@ const applyDoc: MetricDoc = {
 const pulledGroups: readonly { readonly title: string; readonly metrics: PulledMetric[] }[] = [
   { title: "Process", metrics: [...processMetrics] },
   { title: "Raft and storage", metrics: [...replicaMetrics] },
+  { title: "Causes of slow requests", metrics: [...resourceMetrics] },
   { title: "Leases", metrics: [...leaseMetrics] },
   { title: "Watches", metrics: [...watchMetrics] },
   { title: "Memory budget", metrics: [...memoryMetrics] },
@@ -111,7 +102,7 @@ export const metricGroups: readonly {
   readonly title: string;
   readonly metrics: readonly MetricDoc[];
 }[] = [
-  { title: "HTTP", metrics: [requestCountDoc, requestDurationDoc] },
+  { title: "HTTP", metrics: [requestCountDoc, requestDurationDoc, kindDurationDoc] },
   { title: "Disk latency", metrics: [logSyncDoc, applyDoc] },
   ...pulledGroups,
 ];
@@ -119,7 +110,7 @@ export const metricGroups: readonly {
 /** prom-client can't turn off its sampling of the event loop, which event-loop.ts replaces. */
 const NEVER_MS = 2 ** 30;
 
-export function takeSnapshot(sources: MetricsSources): Snapshot {
+export function takeSnapshot(sources: MetricsSources, loopStallMs = 0): Snapshot {
   const { node } = sources;
   const replica = node.replica();
   return {
@@ -137,6 +128,11 @@ export function takeSnapshot(sources: MetricsSources): Snapshot {
     memory: sources.memory(),
     limited: sources.limited(),
     tenants: sources.tenants(),
+    namesTenants: sources.namesTenants,
+    engine: sources.engine(),
+    slowRequests: sources.slowRequests(),
+    loopStallMs,
+    runQueueMs: readThreadTimes().runQueueMs,
     audit: sources.audit(),
     sharding: sources.sharding(),
     backup: sources.backup(),
@@ -225,74 +221,130 @@ function noteLeader(leaders: LeaderLog, { node }: MetricsSources, nowMs: number)
   leaders.tick({ at: nowMs, term: raft.term, leader: leader?.name ?? null });
 }
 
-/** Creates the metrics of a node. They cost little until they are scraped. */
-export function createMetrics(sources: MetricsSources): Metrics {
-  const labels = sources.shard < 0 ? {} : { shard: String(sources.shard) };
-  const requests = createRequestRecorder(labels);
-  const logSync = makeStorageHistogram(logSyncDoc, labels);
-  const apply = makeStorageHistogram(applyDoc, labels);
-  let snapshot: Snapshot | null = null;
-  const registry = makeRegistry(requests, () => {
-    snapshot ??= takeSnapshot(sources);
-    return snapshot;
+function linksOf({ node, transport }: MetricsSources): Reading["links"] {
+  const members = node.replica()?.position().raft.configuration.members ?? [];
+  return (transport()?.peers ?? []).flatMap(({ peer, connected, roundTripMs }) => {
+    const name = members.find(({ id }) => id === peer)?.name;
+    return connected && name && roundTripMs !== null ? [{ name, roundTripMs }] : [];
   });
-  registry.setDefaultLabels(labels);
-  const eventLoop = new EventLoopDelay(registry);
-  let underway: Promise<string> | null = null;
-  const stats = new MetricHistory();
-  const work = { requests: 0, entries: 0, logBytes: 0 };
-  const leaders = new LeaderLog();
+}
 
-  async function renderPage(): Promise<string> {
-    try {
-      snapshot = takeSnapshot(sources);
-      eventLoop.publish();
-      return [
-        await registry.metrics(),
-        requests.renderDurations(),
-        renderHistograms(logSyncDoc, [logSync]),
-        renderHistograms(applyDoc, [apply]),
-        "",
-      ].join("\n");
-    } finally {
-      snapshot = null;
-    }
+const monotonicMs = (): number => performance.now();
+
+/** The metrics of a node. They cost little until they are scraped. */
+export class Metrics implements MetricsPage, RequestMetrics {
+  readonly contentType: string;
+  readonly work: Work = { requests: 0, entries: 0, logBytes: 0 };
+  readonly eventLoop: EventLoopDelay;
+  readonly #sources: MetricsSources;
+  readonly #registry: Registry;
+  readonly #requests: RequestRecorder;
+  readonly #logSync: DurationHistogram;
+  readonly #apply: DurationHistogram;
+  readonly #history = new MetricHistory();
+  readonly #leaders = new LeaderLog();
+  readonly #sampler = new ResourceSampler();
+  #syncMs = 0;
+  /** The work at the latest sample of the resources. */
+  #sampledWork = -1;
+  #snapshot: Snapshot | null = null;
+  #rendering: Promise<string> | null = null;
+
+  constructor(sources: MetricsSources) {
+    const labels = sources.shard < 0 ? {} : { shard: String(sources.shard) };
+    this.#sources = sources;
+    this.#requests = createRequestRecorder(labels);
+    this.#logSync = makeStorageHistogram(logSyncDoc, labels);
+    this.#apply = makeStorageHistogram(applyDoc, labels);
+    this.#registry = makeRegistry(this.#requests, () => this.#snapshot ?? takeSnapshot(sources));
+    this.#registry.setDefaultLabels(labels);
+    this.contentType = this.#registry.contentType;
+    this.eventLoop = new EventLoopDelay(this.#registry);
   }
 
-  return {
-    contentType: registry.contentType,
-    render: () => {
-      // Concurrent scrapes share one rendering, which costs more than any client request.
-      underway ??= renderPage().finally(() => {
-        underway = null;
-      });
-      return underway;
-    },
-    work,
-    finished: (request) => {
-      work.requests += 1;
-      requests.finished(request);
-    },
-    observeLogSync: (seconds, entries, bytes) => {
-      work.entries += entries;
-      work.logBytes += bytes;
-      logSync.observe(seconds);
-    },
-    observeApply: apply.observe,
-    eventLoop,
-    keepHistory: (nowMs) => {
-      stats.tick(nowMs, () => ({
-        ...requests.readTotals(),
-        syncDurations: logSync.read(),
-        memoryBytes: memoryBytesNow(),
-        diskBytes: diskBytesOf(sources.node),
-      }));
-      noteLeader(leaders, sources, nowMs);
-    },
-    history: (everyMs, sinceMs) => ({
-      ...describeNode(sources),
-      series: stats.read(everyMs, sinceMs),
-      leaders: leaders.changes(),
-    }),
+  render(): Promise<string> {
+    // Concurrent scrapes share one rendering, which costs more than any client request.
+    this.#rendering ??= this.#renderPage().finally(() => {
+      [this.#rendering, this.#snapshot] = [null, null];
+    });
+    return this.#rendering;
+  }
+
+  readonly finished: RequestMetrics["finished"] = (method, route, record) => {
+    this.work.requests += 1;
+    this.#requests.finished(method, route, record);
   };
+
+  /** Records the time from submitting a log write until the end of its sync. */
+  observeLogSync(seconds: number, entries: number, bytes: number): void {
+    const ms = this.eventLoop.withoutStalls(1000 * seconds, monotonicMs);
+    this.work.entries += entries;
+    this.work.logBytes += bytes;
+    this.#syncMs += ms;
+    this.#logSync.observe(ms / 1000);
+  }
+
+  /** Records how long it took to apply a batch of entries to the state. */
+  observeApply(seconds: number): void {
+    this.#apply.observe(seconds);
+  }
+
+  /**
+   * Updates the metric history, and samples the resources. Call it every second.
+   * @param nowMs the time since 1970
+   */
+  keepHistory(nowMs: number): void {
+    this.#history.tick(nowMs, () => ({
+      ...this.#requests.readTotals(),
+      syncDurations: this.#logSync.read(),
+      memoryBytes: memoryBytesNow(),
+      diskBytes: diskBytesOf(this.#sources.node),
+    }));
+    noteLeader(this.#leaders, this.#sources, nowMs);
+    this.#sampleResources();
+  }
+
+  /** Returns this node's metric history: the intervals that ended after `sinceMs`. */
+  history(everyMs: number, sinceMs: number): MemberHistory {
+    return {
+      ...describeNode(this.#sources),
+      series: this.#history.read(everyMs, sinceMs),
+      leaders: this.#leaders.changes(),
+    };
+  }
+
+  resources(): Omit<Resources, "zone"> {
+    return {
+      ...this.#sampler.read(),
+      loopStallMs: Math.round(this.eventLoop.longestMs(monotonicMs())),
+    };
+  }
+
+  #sampleResources(): void {
+    const { latest } = this.#sampler;
+    const work = this.work.requests + this.work.entries;
+    // An idle node saves the system calls. Its next sample is too high, which a median ignores.
+    const isIdle = latest !== undefined && work === this.#sampledWork && !latest.engine?.isStopped;
+    this.#sampledWork = work;
+    this.#sampler.add({
+      ...(isIdle ? latest : { ...readThreadTimes(), engine: this.#sources.engine() }),
+      atMs: monotonicMs(),
+      loop: { ...this.eventLoop.totals },
+      syncs: this.#logSync.count(),
+      syncMs: this.#syncMs,
+      links: linksOf(this.#sources),
+    });
+  }
+
+  async #renderPage(): Promise<string> {
+    this.#snapshot = takeSnapshot(this.#sources, this.eventLoop.longestMs(monotonicMs()));
+    this.eventLoop.publish();
+    return [
+      await this.#registry.metrics(),
+      this.#requests.renderDurations(),
+      renderHistograms(logSyncDoc, [this.#logSync]),
+      renderHistograms(applyDoc, [this.#apply]),
+      "",
+    ].join("\n");
+  }
 }

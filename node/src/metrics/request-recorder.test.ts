@@ -6,14 +6,14 @@ import {
   REQUEST_ROUTES_MAX,
 } from "./request-recorder.ts";
 
-const request = { method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.001 };
+const request = { kind: "list", code: "OK", durationMs: 1 } as const;
 
 test("requests are counted by method, route and code", () => {
   const recorder = createRequestRecorder();
-  recorder.finished(request);
-  recorder.finished(request);
-  recorder.finished({ ...request, code: "FORBIDDEN", status: 403 });
-  recorder.finished({ ...request, method: "DELETE" });
+  recorder.finished("GET", "/v1/kv", request);
+  recorder.finished("GET", "/v1/kv", request);
+  recorder.finished("GET", "/v1/kv", { ...request, code: "FORBIDDEN" });
+  recorder.finished("DELETE", "/v1/kv", request);
   assert.deepEqual(recorder.readCounts(), [
     { labels: { method: "GET", route: "/v1/kv", code: "OK" }, value: 2 },
     { labels: { method: "GET", route: "/v1/kv", code: "FORBIDDEN" }, value: 1 },
@@ -24,7 +24,7 @@ test("requests are counted by method, route and code", () => {
 
 test("unknown HTTP methods share one label value", () => {
   const recorder = createRequestRecorder();
-  for (let i = 0; i < 1000; i += 1) recorder.finished({ ...request, method: `M${i}` });
+  for (let i = 0; i < 1000; i += 1) recorder.finished(`M${i}`, "/v1/kv", request);
   assert.deepEqual(recorder.readCounts(), [
     { labels: { method: "other", route: "/v1/kv", code: "OK" }, value: 1000 },
   ]);
@@ -33,8 +33,8 @@ test("unknown HTTP methods share one label value", () => {
 test("requests beyond the limits on routes and codes are counted under a catch-all label", () => {
   const recorder = createRequestRecorder();
   for (let i = 0; i < REQUEST_ROUTES_MAX * 3; i += 1) {
-    recorder.finished({ ...request, route: `/r${i}` });
-    recorder.finished({ ...request, code: `C${i}` });
+    recorder.finished("GET", `/r${i}`, request);
+    recorder.finished("GET", "/v1/kv", { ...request, code: `C${i}` });
   }
   const counts = recorder.readCounts();
   const total = counts.reduce((sum, { value }) => sum + value, 0);

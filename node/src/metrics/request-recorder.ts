@@ -1,8 +1,9 @@
 /**
- * Counts finished HTTP requests by route, method and code. On the hot path: after the first request
- * of a kind, recording one is three lookups and a few additions.
+ * Counts finished requests by route, method, code and kind. On the hot path: after the first request
+ * to a route, recording one is four lookups and a few additions.
  */
-import type { RequestMetrics } from "../api/http/index.ts";
+import { type RequestKind, requestKinds } from "@kvcluster/protocol";
+import type { RequestMetrics } from "../service/index.ts";
 import type { MetricDoc, Sample } from "./definition.ts";
 import {
   createDurationHistogram,
@@ -26,6 +27,14 @@ export const requestDurationDoc: MetricDoc = {
   unit: "seconds",
   labels: ["method", "route"],
   help: "Time from a request's headers to the end of its response.",
+};
+
+export const kindDurationDoc: MetricDoc = {
+  name: "kvcluster_request_duration_seconds",
+  type: "histogram",
+  unit: "seconds",
+  labels: ["kind"],
+  help: `The same time for all APIs, by the kind of request: ${requestKinds.join(", ")}.`,
 };
 
 const methods: ReadonlySet<string> = new Set([
@@ -59,26 +68,26 @@ export interface RequestTotals {
   readonly writeDurations: Durations;
 }
 
-const dataRoutes: ReadonlySet<string> = new Set(["/v1/kv/{key}", "/v1/kv", "/v1/batch"]);
+type KindHistograms = ReadonlyMap<RequestKind, DurationHistogram>;
 
-function kindOf({ method, route }: Counts): "reads" | "writes" | "transactions" | null {
-  if (route === "/v1/txn") return "transactions";
-  if (!dataRoutes.has(route)) return null;
-  return method === "GET" || method === "HEAD" ? "reads" : "writes";
+function makeKindHistograms(labels: Sample["labels"]): KindHistograms {
+  const shared = { name: kindDurationDoc.name, buckets: requestBuckets };
+  const make = (kind: RequestKind) =>
+    createDurationHistogram({ ...shared, labels: { kind, ...labels } });
+  return new Map(requestKinds.map((kind) => [kind, make(kind)]));
 }
 
-function sumUp(counts: readonly Counts[]): RequestTotals {
-  const totals = { reads: 0, writes: 0, transactions: 0 };
-  const cells = new Array<number>(requestBuckets.length + 1).fill(0);
-  for (const one of counts) {
-    const kind = kindOf(one);
-    if (kind === null) continue;
-    totals[kind] += one.duration.count();
-    if (kind === "reads") continue;
-    for (const [at, cell] of one.duration.read().cells.entries())
-      cells[at] = (cells[at] ?? 0) + cell;
-  }
-  return { ...totals, writeDurations: { bounds: requestBuckets, cells } };
+function sumUp(kinds: KindHistograms): RequestTotals {
+  const countOf = (kind: RequestKind): number => kinds.get(kind)?.count() ?? 0;
+  const cellsOf = (kind: RequestKind) => kinds.get(kind)?.read().cells ?? [];
+  const transactions = cellsOf("transaction");
+  const cells = cellsOf("write").map((cell, at) => cell + (transactions[at] ?? 0));
+  return {
+    reads: countOf("read") + countOf("list"),
+    writes: countOf("write"),
+    transactions: countOf("transaction"),
+    writeDurations: { bounds: requestBuckets, cells },
+  };
 }
 
 export interface RequestRecorder extends RequestMetrics {
@@ -102,6 +111,7 @@ function makeCounts(method: string, route: string, labels: Sample["labels"]): Co
  */
 export function createRequestRecorder(labels: Sample["labels"] = {}): RequestRecorder {
   const routes = new Map<string, Map<string, Counts>>();
+  const kinds = makeKindHistograms(labels);
 
   function addRoute(route: string): Map<string, Counts> {
     // A path that a client invents must never become a label (prometheus.io, "Instrumentation").
@@ -129,9 +139,10 @@ export function createRequestRecorder(labels: Sample["labels"] = {}): RequestRec
     [...routes.values()].flatMap((byMethod) => [...byMethod.values()]);
 
   return {
-    finished: ({ method, route, code, seconds }) => {
+    finished: (method, route, { kind, code, durationMs }) => {
       const { duration, codes } = findCounts(route, method);
-      duration.observe(seconds);
+      duration.observe(durationMs / 1000);
+      kinds.get(kind)?.observe(durationMs / 1000);
       const before = codes.get(code);
       if (before === undefined && codes.size >= REQUEST_CODES_MAX) {
         codes.set("other", (codes.get("other") ?? 0) + 1);
@@ -139,15 +150,18 @@ export function createRequestRecorder(labels: Sample["labels"] = {}): RequestRec
         codes.set(code, (before ?? 0) + 1);
       }
     },
-    readTotals: () => sumUp(allCounts()),
+    readTotals: () => sumUp(kinds),
     readCounts: () =>
       allCounts().flatMap(({ method, route, codes }) =>
         [...codes].map(([code, value]) => ({ labels: { method, route, code }, value })),
       ),
     renderDurations: () =>
-      renderHistograms(
-        requestDurationDoc,
-        allCounts().map(({ duration }) => duration),
-      ),
+      [
+        renderHistograms(
+          requestDurationDoc,
+          allCounts().map(({ duration }) => duration),
+        ),
+        renderHistograms(kindDurationDoc, kinds.values()),
+      ].join("\n"),
   };
 }

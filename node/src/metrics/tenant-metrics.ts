@@ -8,9 +8,9 @@ export const TENANT_SERIES_MAX = 256;
 const OTHERS = "";
 
 function perTenant(field: Exclude<keyof NamedUsage, "name" | "prefix">): PulledMetric["read"] {
-  return ({ tenants }) => {
+  return ({ tenants, namesTenants }) => {
     const samples = tenants.map((one) => ({ labels: { tenant: one.name }, value: one[field] }));
-    const rest = samples.splice(TENANT_SERIES_MAX);
+    const rest = samples.splice(namesTenants ? TENANT_SERIES_MAX : 0);
     const value = rest.reduce((sum, one) => sum + one.value, 0);
     return rest.length === 0 ? samples : [...samples, { labels: { tenant: OTHERS }, value }];
   };

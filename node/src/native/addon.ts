@@ -5,7 +5,7 @@
 import module from "node:module";
 
 /** The add-on's API version. Raise it with every change, so that an older build is ignored. */
-const INTERFACE_VERSION = 6;
+const INTERFACE_VERSION = 7;
 
 type Cipher = { readonly __native: "cipher" };
 type Scan = { readonly __native: "scan" };
@@ -62,6 +62,8 @@ export interface StorageAddon {
   startFlush(database: bigint, waits: 0 | 1): void;
   /** Sets the block cache's capacity, up to its initial one. Empties a cache that is far above it. */
   resizeCache(database: bigint, bytes: number): void;
+  /** Returns how many blocks this thread has read from the block cache, or else from files. */
+  countBlocks(fromCache: 0 | 1): number;
   /** Changes options (`name=value;name=value`) of a database that nothing has used yet. */
   reopen(database: bigint, options: Uint8Array): void;
 }

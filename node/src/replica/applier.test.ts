@@ -16,6 +16,7 @@ function createApplier() {
         pending.push(done);
       },
     },
+    clock: { monotonicMs: () => 0 },
     paused: () => storage.isSwitching,
     applied: ({ summary }) => applied.push(summary.appliedIndex),
   });

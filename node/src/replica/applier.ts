@@ -3,19 +3,26 @@
  * up to a limit in flight, and the storage merges waiting requests into one batch.
  */
 import type { LogIndex } from "../raft/index.ts";
-import type { Applied, StateSummary, Storage } from "./ports.ts";
+import type { Applied, Runtime, StateSummary, Storage } from "./ports.ts";
 
 /** Maximum number of apply requests in flight. More would only queue in storage. */
 const APPLIES_IN_FLIGHT_MAX = 4;
 
+/** When the first entry of a batch was committed, and when the batch was applied. */
+export interface ApplyTimes {
+  readonly committedAtMs: number;
+  readonly appliedAtMs: number;
+}
+
 export interface ApplierOptions {
+  readonly clock: Pick<Runtime, "monotonicMs">;
   readonly storage: Pick<Storage, "apply">;
   /**
    * Reports whether storage is installing a snapshot. No entries are applied meanwhile, since that
    * would announce a state that readers can't see yet. Call `resume` after the install.
    */
   paused(): boolean;
-  applied(applied: Applied): void;
+  applied(applied: Applied, times: ApplyTimes): void;
 }
 
 export class Applier {
@@ -23,6 +30,8 @@ export class Applier {
   #summary: StateSummary;
   #requested: LogIndex;
   #wanted: LogIndex;
+  /** When the first entry that isn't requested yet was committed. */
+  #wantedAtMs = 0;
   #inFlight = 0;
   #entriesApplied = 0;
   /** When `stalledMs` first found the current apply unfinished. */
@@ -51,12 +60,16 @@ export class Applier {
   }
 
   request(commitIndex: LogIndex): void {
-    if (commitIndex > this.#wanted) this.#wanted = commitIndex;
+    if (commitIndex > this.#wanted) {
+      if (this.#wanted === this.#requested) this.#wantedAtMs = this.#options.clock.monotonicMs();
+      this.#wanted = commitIndex;
+    }
     if (this.#wanted <= this.#requested || this.#inFlight >= APPLIES_IN_FLIGHT_MAX) return;
     if (this.#options.paused()) return;
     this.#requested = this.#wanted;
     this.#inFlight += 1;
-    this.#options.storage.apply(this.#requested, (applied) => this.#completed(applied));
+    const sinceMs = this.#wantedAtMs;
+    this.#options.storage.apply(this.#requested, (applied) => this.#completed(applied, sinceMs));
   }
 
   /** Continues from a snapshot that has replaced the state. */
@@ -71,12 +84,13 @@ export class Applier {
     this.request(this.#wanted);
   }
 
-  #completed(applied: Applied): void {
+  #completed(applied: Applied, committedAtMs: number): void {
     this.#inFlight -= 1;
     this.#waitingSinceMs = null;
     this.#entriesApplied += applied.summary.appliedIndex - this.#summary.appliedIndex;
     this.#summary = applied.summary;
-    this.#options.applied(applied);
+    const appliedAtMs = this.#options.clock.monotonicMs();
+    this.#options.applied(applied, { committedAtMs, appliedAtMs });
     this.request(this.#wanted);
   }
 }

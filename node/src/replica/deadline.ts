@@ -1,9 +1,12 @@
 /**
  * When the work for a request must end: at an absolute time, or earlier if its client leaves. It's
  * the deadline and the `Done` channel of Go's `context.Context`. One object is passed through all
- * steps of a request, so no step can start the timeout again by accident.
+ * steps of a request, so no step can start the timeout again by accident. It also carries the
+ * request's `StageTimer`, because every step that can wait has the deadline.
  */
+
 import type { Runtime } from "./ports.ts";
+import type { Stage, StageTimer } from "./stages.ts";
 
 /** Tells the work for a request that nobody waits for it anymore. It's a cheaper `AbortSignal`. */
 export class Cancellation {
@@ -54,10 +57,28 @@ class JointCancellation implements Canceling {
   }
 }
 
+/** Passes the stages of shared work on to all requests that wait for it. */
+class JointTimer implements StageTimer {
+  readonly #members: readonly (StageTimer | undefined)[];
+
+  constructor(members: readonly (StageTimer | undefined)[]) {
+    this.#members = members;
+  }
+
+  enter(stage: Stage, atMs: number): void {
+    for (const one of this.#members) one?.enter(stage, atMs);
+  }
+
+  visit(shard: number): void {
+    for (const one of this.#members) one?.visit(shard);
+  }
+}
+
 interface DeadlineOptions {
   /** When the timeout began, on the monotonic clock. Default: now. */
   readonly startedAtMs?: number | undefined;
   readonly cancellation?: Canceling | undefined;
+  readonly timer?: StageTimer | undefined;
 }
 
 export class Deadline {
@@ -65,6 +86,8 @@ export class Deadline {
   readonly endsAtMs: number;
   /** The time from the start of the work to the deadline. */
   readonly timeoutMs: number;
+  /** Undefined for work that no client has requested. */
+  readonly timer: StageTimer | undefined;
   readonly #clock: Clock;
   readonly #cancellation: Canceling | undefined;
 
@@ -73,6 +96,12 @@ export class Deadline {
     this.#clock = clock;
     this.timeoutMs = timeoutMs;
     this.#cancellation = options?.cancellation;
+    this.timer = options?.timer;
+  }
+
+  /** Records that the request enters a stage now. */
+  enter(stage: Stage): void {
+    this.timer?.enter(stage, this.#clock.monotonicMs());
   }
 
   /** The time that is left, in whole milliseconds. It's 0 once the deadline has passed. */
@@ -106,7 +135,8 @@ export class Deadline {
    * Never use it for the client's write, which could then overwrite a newer one.
    */
   restarted(timeoutMs: number = this.timeoutMs): Deadline {
-    return new Deadline(this.#clock, timeoutMs, { cancellation: this.#cancellation });
+    const options = { cancellation: this.#cancellation, timer: this.timer };
+    return new Deadline(this.#clock, timeoutMs, options);
   }
 
   /**
@@ -122,13 +152,16 @@ export class Deadline {
     if (others.length === 0) return this;
     let startedAtMs = this.endsAtMs;
     const members = [this.#cancellation];
+    const timers = [this.timer];
     for (const one of others) {
       startedAtMs = Math.max(startedAtMs, one.endsAtMs);
       members.push(one.#cancellation);
+      timers.push(one.timer);
     }
     return new Deadline(this.#clock, 0, {
       startedAtMs,
       cancellation: new JointCancellation(members),
+      timer: new JointTimer(timers),
     });
   }
 

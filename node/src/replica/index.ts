@@ -39,6 +39,7 @@ export type {
   AppliedChanges,
   ComparedHashes,
   Divergence,
+  EngineStats,
   ExpiredLease,
   ForwardedProposal,
   ForwardRejection,
@@ -60,6 +61,7 @@ export type {
   PrefixUsage,
   ProposalResult,
   Recovered,
+  ReplicaObserver,
   Rollback,
   Runtime,
   SealingKeys,
@@ -78,6 +80,7 @@ export type {
 export { Replica } from "./replica.ts";
 export { LateOutcomes } from "./requests/late-outcomes.ts";
 export { callForAll, sharedInTurn, sharingKeyOf } from "./requests/shared-calls.ts";
+export { Stage, type StageTimer } from "./stages.ts";
 export type {
   EventsResult,
   GetResult,

@@ -298,6 +298,16 @@ export interface StorageStats {
   readonly stateBytes: number;
 }
 
+/** Whether RocksDB keeps up with its writes and its reads. */
+export interface EngineStats {
+  /** For how long RocksDB has held back writes since it was opened, and whether it does now. */
+  readonly stalledMs: number;
+  readonly isStopped: boolean;
+  readonly compactionDebtBytes: number;
+  /** The blocks that the calling thread has read. Null without the native add-on. */
+  readonly cache: { readonly hits: number; readonly misses: number } | null;
+}
+
 /** What storage recovered from the disk, and the driver starts from. */
 export interface Recovered {
   readonly identity: Identity;
@@ -520,6 +530,8 @@ export interface ReplicaObserver {
   onApplied(revision: Revision, changes?: AppliedChanges): void;
   /** Called when the Raft membership changes, possibly before the change is committed. */
   onConfiguration(configuration: Configuration): void;
+  /** Called when this member learns of a leader, or loses it. */
+  onLeader?(name: string | null, term: number): void;
   /** Called when a committed configuration has removed this node. */
   onRemoved(): void;
   /** Called, at most once, when this replica's state hash differs from the majority's. */

@@ -17,6 +17,7 @@ import {
   type ClientIdentity,
   Deadline,
   type Divergence,
+  type EngineStats,
   type ExpiredLease,
   type HashComparison,
   type Identity,
@@ -28,6 +29,7 @@ import {
   type PrefixUsage,
   Replica,
   ReplicaError,
+  type ReplicaObserver,
   type ReplicaService,
   type Runtime,
   type SealingKeys,
@@ -205,6 +207,24 @@ function logPending(log: Logger, pending: readonly PendingChange[]): void {
   }
 }
 
+function loggingObserver(log: Logger, identity: Identity): Omit<ReplicaObserver, "onApplied"> {
+  return {
+    onLeader: (leader, term) =>
+      log.info(
+        { leader, term },
+        leader === null ? "no leader is known" : `${leader} is the leader`,
+      ),
+    onConfiguration: ({ members }) => log.info({ members }, "configuration changed"),
+    onRemoved: () => log.warn({ ...identity }, "removed from the cluster"),
+    onDiverged: (divergence) => log.error(...describeDivergence(divergence)),
+    onRolledBack: (message) => log.error(message),
+    onPreferredZone: (zone) => log.info({ zone }, "transferring leadership to a preferred zone"),
+    onZoneMissing: (problem) => log.warn(problem),
+    onHashesDiffer: (comparison) => log.warn(...describeComparison(comparison)),
+    onPendingChanges: (pending) => logPending(log, pending),
+  };
+}
+
 export class KvNode implements NodeService {
   readonly name: string;
   readonly applied: AppliedListeners = new Set();
@@ -376,6 +396,10 @@ export class KvNode implements NodeService {
     return this.#running?.transport.stats() ?? null;
   }
 
+  engineStats(): EngineStats | null {
+    return this.#running?.opened.engineStats() ?? null;
+  }
+
   /** Returns the free and total disk space, or null while the node is blank. */
   diskSpace(): DiskSpace | null {
     return this.#running?.monitor.space() ?? null;
@@ -523,15 +547,7 @@ export class KvNode implements NodeService {
           shards?.onApplied();
           for (const listener of this.applied) listener(revision, changes);
         },
-        onConfiguration: ({ members }) => log.info({ members }, "configuration changed"),
-        onRemoved: () => log.warn({ ...identity }, "removed from the cluster"),
-        onDiverged: (divergence) => log.error(...describeDivergence(divergence)),
-        onRolledBack: (message) => log.error(message),
-        onPreferredZone: (zone) =>
-          log.info({ zone }, "transferring leadership to a preferred zone"),
-        onZoneMissing: (problem) => log.warn(problem),
-        onHashesDiffer: (comparison) => log.warn(...describeComparison(comparison)),
-        onPendingChanges: (pending) => logPending(log, pending),
+        ...loggingObserver(log, identity),
         onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),
       },
       keys: this.#setup.keys,

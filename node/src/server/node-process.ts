@@ -18,10 +18,10 @@ import {
 import type { Config } from "../config/index.ts";
 import { type Encryption, KmsPlugin, openEncryption, WrappedKeys } from "../crypto/index.ts";
 import {
-  createMetrics,
   EVENT_LOOP_SAMPLE_MS,
-  type Metrics,
+  Metrics,
   type MetricsServer,
+  type MetricsSources,
   startMetricsServer,
 } from "../metrics/index.ts";
 import { addon } from "../native/index.ts";
@@ -30,6 +30,7 @@ import type { BackupPort } from "../service/index.ts";
 import {
   type OwnHistory,
   type PeerQueries,
+  type ProcessProbe,
   recordExpiry,
   type Sealer,
   Service,
@@ -50,7 +51,10 @@ import { lastReserveBytes } from "./disk-monitor.ts";
 import { HaltedNode, type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
 import { KvNode, NodeUsage } from "./kv-node.ts";
 import { listenAddress, usableListeners } from "./listen-address.ts";
+import { takeProfile } from "./profiler.ts";
 import type { StandardOutput } from "./standard-output.ts";
+import { openTracing } from "./tracing/open.ts";
+import type { Tracing } from "./tracing/provider.ts";
 import { version } from "./version.ts";
 
 export interface NodeProcessSetup {
@@ -116,6 +120,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   const encryption = await openKeys(setup, { auth, audit, directory });
   const stopSavingLogins = await auth.keepLogins(join(directory.path, LOGINS_FILE));
   const saveBindings = await auth.keepBindings(join(directory.path, BINDINGS_FILE));
+  const tracing = await openTracing(config, log);
   const usage = new NodeUsage();
   let metrics: Metrics | null = null;
   const node = new KvNode({
@@ -141,21 +146,19 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     peers: node.peers,
     shards: node.shards,
     backup: (action, deadline) => node.backup(action, deadline),
+    trace: tracing?.trace,
+    probe: {
+      resources: () => ({ ...made.resources(), zone: config.replica.zone }),
+      profile: takeProfile,
+    },
   });
   auth.followQuotas((quotas) => service.quotas.follow(quotas));
-  const made: Metrics = createMetrics({
-    node,
-    version,
+  const made: Metrics = new Metrics({
+    ...metricsSources(config, { node, auth, audit }, service),
     transport: () => node.transportStats(),
     disk: () => node.diskSpace(),
-    auth: () => auth.stats(),
+    engine: () => node.engineStats(),
     encryption: () => encryption.stats(),
-    watches: () => service.watches.stats(),
-    memory: () => service.memory.usage(),
-    limited: () => service.clients.rejected,
-    tenants: () => service.tenants.usage(),
-    audit: () => audit?.stats() ?? null,
-    shard: config.sharding.shard,
     sharding: () => shardingStats(node.shards.current()),
     backup: () => node.backupStats(),
   });
@@ -171,7 +174,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     sizeFor: (load) => node.sizeFor(load),
     stop: async () => {
       await stopAll({ node, auth, encryption, log, stopSavingLogins }, servers);
-      await audit?.close();
+      await Promise.all([audit?.close(), tracing?.close()]);
       stopTicks();
     },
   };
@@ -187,6 +190,7 @@ function startTicks(
     runtime.every(EVENT_LOOP_SAMPLE_MS, () => metrics.eventLoop.sample(runtime.monotonicMs())),
     runtime.every(HISTORY_TICK_MS, () => {
       metrics.keepHistory(Date.now());
+      service.monitor.tick();
       service.tenants.refresh();
       void service.users.saveBindings();
       void saveBindings();
@@ -258,7 +262,17 @@ async function serveReason(
 ): ReturnType<typeof startServers> {
   const history: OwnHistory = (everyMs, sinceMs) => metrics.history(everyMs, sinceMs);
   const service = makeService(setup, { node, auth, audit, sealer: node, history });
-  const metrics = createMetrics({
+  const metrics = new Metrics(metricsSources(setup.config, { node, auth, audit }, service));
+  return await startServers(setup, { service, auth, metrics });
+}
+
+/** Returns the sources of the metrics that every node has, even one that can't use its data. */
+function metricsSources(
+  config: Config,
+  { node, auth, audit }: Pick<Served, "node" | "auth" | "audit">,
+  service: Service,
+): MetricsSources {
+  return {
     node,
     version,
     transport: () => null,
@@ -270,11 +284,13 @@ async function serveReason(
     limited: () => service.clients.rejected,
     tenants: () => service.tenants.usage(),
     audit: () => audit?.stats() ?? null,
-    shard: setup.config.sharding.shard,
+    namesTenants: config.monitoring.tenantsInMetrics === "shown",
+    slowRequests: () => service.monitor.slowRequests,
+    engine: () => null,
+    shard: config.sharding.shard,
     sharding: () => null,
     backup: () => null,
-  });
-  return await startServers(setup, { service, auth, metrics });
+  };
 }
 
 async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
@@ -337,27 +353,23 @@ interface Served {
   readonly peers?: PeerQueries;
   readonly shards?: ShardAccess;
   readonly backup?: BackupPort;
+  readonly probe?: ProcessProbe;
+  readonly trace?: Tracing["trace"] | undefined;
 }
 
 function makeService(
   { config, log, runtime }: NodeProcessSetup,
-  { node, auth, audit, sealer, history, usage, peers, shards, backup }: Served,
+  { auth, usage, ...ports }: Served,
 ): Service {
   return new Service({
+    ...ports,
     runtime,
-    node,
     authorizer: auth.authorizer,
     logins: auth.logins,
-    sealer,
-    history,
     config,
     log,
-    audit,
     version,
     native: (["cipher", "storage"] as const).filter((part) => addon[part] !== null),
-    peers,
-    shards,
-    backup,
     ...(usage === undefined ? {} : { usage, observer: usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });

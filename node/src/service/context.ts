@@ -2,10 +2,12 @@
  * The context of a request: who has sent it, and when the work for it must end. Admission creates
  * it once, and every call of the service takes it, like etcd's `context.Context`.
  */
+
 import type { Deadline } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 import type { Peer } from "./audit.ts";
 import type { Identity, Permission } from "./authorization.ts";
+import type { RequestRecord } from "./monitoring/request-record.ts";
 
 /** Identifies all attempts of one request, so that the request takes effect only once. */
 export interface IdempotentRequest {
@@ -26,7 +28,10 @@ export interface Context {
   /** The API call. It's told which permissions were granted, to recheck them as it responds. */
   readonly call?: {
     readonly owner: Identity | null;
+    readonly record: RequestRecord;
     granted(permissions: readonly Permission[]): void;
+    /** Counts keys that a scan has passed. */
+    scanned(rows: number): void;
   };
   /**
    * Set for a user while this node's copy of the users isn't valid, and for other clients until it

@@ -243,6 +243,15 @@ export function makeSources(status: (() => ReplicaStatus) | null): MetricsSource
     transport: () => (status === null ? null : transportStats),
     disk: () => (status === null ? null : { freeBytes: 6000, sizeBytes: 20_000 }),
     auth: () => authStats,
+    namesTenants: true,
+    slowRequests: () => 2,
+    engine: () =>
+      status && {
+        stalledMs: 1500,
+        isStopped: false,
+        compactionDebtBytes: 9,
+        cache: { hits: 7, misses: 1 },
+      },
     encryption: () => (status === null ? null : encryptionStats),
     memory: () => [{ kind: "upload", bytes: 100, guaranteedBytes: 800, bytesMax: 2000 }],
     watches: () => ({ open: 3, changesSent: 40 }),

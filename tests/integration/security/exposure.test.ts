@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { before, test } from "node:test";
-import { createMetrics } from "../../../node/src/metrics/metrics.ts";
+import { Metrics } from "../../../node/src/metrics/metrics.ts";
 import { leaderStatus, makeSources } from "../../../node/testing/metrics/metrics.ts";
 import { exchangeRaw } from "./raw-connection.test-kit.ts";
 import { DEADLINE, fetchOnce, startTarget, type Target } from "./target.test-kit.ts";
@@ -136,7 +136,7 @@ test("a flood of scrapes renders the metrics at most once per second", DEADLINE,
 });
 
 test("a scrape is cheap enough to be served without authentication", async (t) => {
-  const metrics = createMetrics(makeSources(() => leaderStatus));
+  const metrics = new Metrics(makeSources(() => leaderStatus));
   const before = process.threadCpuUsage();
   const pages = 100;
   for (let i = 0; i < pages; i += 1) await metrics.render();

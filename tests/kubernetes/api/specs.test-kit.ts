@@ -105,6 +105,7 @@ export const fullSpec: JsonObject = {
   monitoring: {
     serviceMonitor: { enabled: true, interval: "15s", labels: { release: "prometheus" } },
     prometheusRule: { enabled: false, labels: { release: "prometheus" } },
+    tracing: { endpoint: "http://collector:4317", protocol: "grpc", samplingRatePerMillion: 100 },
     dashboard: { enabled: true, labels: { "example.com/directory": "Stores" } },
   },
   etcd: {
@@ -143,6 +144,12 @@ export const fullSpec: JsonObject = {
     },
     replica: { featureVersionMax: 1, preferredZones: ["zone-a", "zone-b"] },
     auth: { loginLifetimeMs: 600_000, tokenLifetimeMaxMs: 86_400_000 },
+    monitoring: {
+      slowRequestMs: 250,
+      keysInLogs: "shown",
+      keysInTraces: "shown",
+      tenantsInMetrics: "shown",
+    },
     audit: {
       file: "/var/lib/kvcluster/audit.log",
       whenFull: "block",

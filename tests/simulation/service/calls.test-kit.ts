@@ -214,6 +214,7 @@ export class Calls {
     if (tag !== undefined) commits.expect(tag, call);
     call.admitted = call.node.service.admission.open(
       {
+        kind: isOpenEnded ? "stream" : "transaction",
         access,
         inNamespace: true,
         streams: "nothing",
@@ -258,6 +259,13 @@ export class Calls {
     call.record(call.code, error?.message ?? "");
     this.#checkOutcome(call, error);
     this.#checkEnd(call, dueUs);
+    const { stagesMs, durationMs } = admitted.end(call.code);
+    const unexplainedMs = stagesMs.reduce((rest, ms) => rest - Math.abs(ms), durationMs);
+    assertProperty(
+      Math.abs(unexplainedMs) < 0.01,
+      "stages add up",
+      () => `${stagesMs} isn't ${durationMs} ms`,
+    );
     await admitted.finish(error);
     admitted.close();
     return result;

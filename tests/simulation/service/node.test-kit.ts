@@ -75,7 +75,7 @@ export class ServiceNode implements UpperLayers {
       config: configOf(scenario, shard),
       version: "simulated",
       history: unused,
-      log: silentLog,
+      log: { ...silentLog, level: "info", isLevelEnabled: () => false, debug: silentLog.info },
       audit: this.audit,
       usage,
       peers: {

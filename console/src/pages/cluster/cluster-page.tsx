@@ -1,7 +1,13 @@
 /** The cluster page, in the order that on-call needs: health, what to do, then the details. */
 
-import { findClusterProblems, findShardProblems, operatedBy } from "@kvcluster/client/health";
-import type { ClusterStatus } from "@kvcluster/protocol";
+import {
+  findClusterProblems,
+  findShardProblems,
+  findSlowness,
+  operatedBy,
+  sortFindings,
+} from "@kvcluster/client/health";
+import type { ClusterStatus, StoreLoad } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { messageOf } from "../../api/error-message.ts";
@@ -24,6 +30,7 @@ import { memberRows, summarize } from "./summary.ts";
 import { type HistoryRange, ranges, useHistory } from "./use-history.ts";
 
 const REFRESH_MS = 2_000;
+const LOAD_REFRESH_MS = 5_000;
 const noHistories: Histories = new Map();
 
 function chosenRange(): HistoryRange {
@@ -61,7 +68,11 @@ function Cluster({ hasOutage }: { hasOutage: boolean }): JSX.Element {
   const history = { members: [...histories.values()], silent: known?.silent ?? [] };
   const rows = status === null ? [] : memberRows({ status, history });
   const findings = status === null ? [] : findClusterProblems({ status, history });
-  const problems = findings.filter(({ severity }) => severity !== "advice");
+  const { value: load } = usePolled<StoreLoad>("/v1/load", LOAD_REFRESH_MS);
+  const causes = load === null ? [] : findSlowness(load);
+  const problems = sortFindings([...findings, ...causes]).filter(
+    ({ severity }) => severity !== "advice",
+  );
   const hasProblem = hasOutage || problems.length > 0;
   useEffect(() => flagPage("cluster", hasProblem), [hasProblem]);
   if (status === null) {
@@ -72,8 +83,9 @@ function Cluster({ hasOutage }: { hasOutage: boolean }): JSX.Element {
   const tenures = tenuresOf([...histories.values()], clock.value);
   const moment = { nowMs: clock.value, respondedMs: at, error: error && messageOf(error) };
   const keys = Math.max(0, ...Array.from(histories.values(), (one) => one.keys));
-  const { tone, sentence } = summarize(status, rows, { tenures, moment });
-  const subject = status.shard === undefined ? "" : `Shard ${status.shard}: `;
+  const cause = causes[0]?.message;
+  const { tone, sentence } = summarize(status, rows, { tenures, moment, cause });
+  const subject = status.shard === undefined || sentence === cause ? "" : `Shard ${status.shard}: `;
   return (
     <>
       <StatusSentence tone={tone} sentence={subject + sentence}>

@@ -78,11 +78,18 @@ export interface Moment {
   readonly error: string | null;
 }
 
+interface Circumstances {
+  readonly tenures: readonly Tenure[];
+  readonly moment: Moment;
+  /** Why the store is slow, as `kv check` says it. */
+  readonly cause?: string | undefined;
+}
+
 /** Returns the page's headline, with the most severe problem first. */
 export function summarize(
   { leader }: ClusterStatus,
   rows: readonly MemberRow[],
-  { tenures, moment }: { readonly tenures: readonly Tenure[]; readonly moment: Moment },
+  { tenures, moment, cause }: Circumstances,
 ): Summary {
   const { nowMs, respondedMs, error } = moment;
   if (error !== null) {
@@ -107,6 +114,7 @@ export function summarize(
     const sentence = `Reads and writes work, but ${listNames(away)} ${verb} unreachable`;
     return { tone: "warn", sentence };
   }
+  if (cause !== undefined) return { tone: "warn", sentence: cause };
   const worst = rows.find(({ tone }) => tone !== "ok");
   const state = worst === undefined ? "Healthy" : "Working, with a warning";
   return {

@@ -1,5 +1,6 @@
 /** The open watches: their clients, keys and members, and whether they keep up. */
-import type { ClusterWatches, JsonKey, MemberWatches, WatchGroup } from "@kvcluster/protocol";
+import { showWatched } from "@kvcluster/client/health";
+import type { ClusterWatches, MemberWatches } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { usePolled } from "../../api/polled.ts";
 import { atShard, chosenShard, useShards } from "../../api/shards.ts";
@@ -12,17 +13,6 @@ import { describeCount } from "./watch-count.ts";
 const REFRESH_MS = 5_000;
 /** Revisions by which a watch may trail before it counts as lagging. A few are normal. */
 const BEHIND_MAX = 1_000;
-
-function showKey({ key, keyBase64 }: JsonKey): string {
-  return key ?? `base64:${keyBase64}`;
-}
-
-function showKeys({ keys, start, end = {} }: WatchGroup): string {
-  const first = showKey(start);
-  if (keys === "key") return first;
-  if (keys === "prefix") return first === "" ? "all keys" : `${first}…`;
-  return `${first} to ${showKey(end) || "the last key"}`;
-}
 
 interface Row {
   readonly client: string;
@@ -37,7 +27,7 @@ function rowsOf({ name, groups }: MemberWatches): readonly Row[] {
   return groups.map((group) => ({
     client: formatSubject(group.subject) || group.issuer,
     issuer: group.issuer,
-    keys: showKeys(group),
+    keys: showWatched(group),
     member: name,
     watches: group.watches,
     behind: group.behind,

@@ -137,8 +137,8 @@ async function authenticate(
   return { header: toHeader(gate.positionFor({ identity })), token };
 }
 
-const forClients = { access: "token", inNamespace: true, holds: "keys" } as const;
-const forAdmins = { access: "admin", holds: "keys" } as const;
+const forClients = { kind: "admin", access: "token", inNamespace: true, holds: "keys" } as const;
+const forAdmins = { kind: "admin", access: "admin", holds: "keys" } as const;
 
 export const clusterMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Maintenance/Status": unary([StatusRequest, StatusResponse], status, forClients),
@@ -181,7 +181,7 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Auth/Authenticate": unary(
     [AuthenticateRequest, AuthenticateResponse],
     authenticate,
-    { access: "public", holds: "credentials", isLogin: true },
+    { kind: "admin", access: "public", holds: "credentials", isLogin: true },
   ),
   "/grpc.health.v1.Health/Check": unary(
     [HealthCheckRequest, HealthCheckResponse],
@@ -191,6 +191,6 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
           ? Serving.SERVING
           : Serving.NOT_SERVING,
     }),
-    { access: "public", holds: "keys" },
+    { kind: "admin", access: "public", holds: "keys" },
   ),
 };

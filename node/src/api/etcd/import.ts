@@ -77,11 +77,13 @@ async function progress(_: object, call: Call): Promise<ImportProgress> {
 
 export const importMethods: Methods = {
   "/kvclusterpb.Import/Apply": unary([ImportRequest, Empty], apply, {
+    kind: "admin",
     access: "admin",
     holds: "values",
     mutates: true,
   }),
   "/kvclusterpb.Import/Progress": unary([Empty, ImportProgress], progress, {
+    kind: "admin",
     access: "admin",
     holds: "keys",
   }),

@@ -252,8 +252,14 @@ async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesRespo
   return { header: toHeader(positionOf(call)), leases };
 }
 
-const writes = { access: "write", inNamespace: true, holds: "keys", mutates: true } as const;
-const reads = { access: "token", inNamespace: true, holds: "keys" } as const;
+const writes = {
+  kind: "write",
+  access: "write",
+  inNamespace: true,
+  holds: "keys",
+  mutates: true,
+} as const;
+const reads = { kind: "read", access: "token", inNamespace: true, holds: "keys" } as const;
 
 export const leaseMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Lease/LeaseGrant": unary([LeaseGrantRequest, LeaseGrantResponse], grant, writes),
@@ -266,12 +272,15 @@ export const leaseMethods: Readonly<Record<string, Method>> = {
     [LeaseKeepAliveRequest, LeaseKeepAliveResponse],
     keepAlive,
     // Needs no write permission to call. As in etcd, leases then appear expired to the client.
-    { ...reads, streams: "both", isOpenEnded: true },
+    { ...reads, kind: "stream", streams: "both", isOpenEnded: true },
   ),
   "/etcdserverpb.Lease/LeaseTimeToLive": unary(
     [LeaseTimeToLiveRequest, LeaseTimeToLiveResponse],
     timeToLive,
     reads,
   ),
-  "/etcdserverpb.Lease/LeaseLeases": unary([LeaseLeasesRequest, LeaseLeasesResponse], list, reads),
+  "/etcdserverpb.Lease/LeaseLeases": unary([LeaseLeasesRequest, LeaseLeasesResponse], list, {
+    ...reads,
+    kind: "list",
+  }),
 };

@@ -105,10 +105,16 @@ async function observe(
   }
 }
 
-const reads = { access: "read", inNamespace: true, holds: "keys" } as const;
-const writes = { access: "write", inNamespace: true, holds: "values", mutates: true } as const;
-/** Settings of the Lock and Campaign methods: they count as writes and have no deadline. */
-const waits = { ...writes, isOpenEnded: true };
+const reads = { kind: "read", access: "read", inNamespace: true, holds: "keys" } as const;
+const writes = {
+  kind: "write",
+  access: "write",
+  inNamespace: true,
+  holds: "values",
+  mutates: true,
+} as const;
+/** Settings of the Lock and Campaign methods: they write, and have no deadline. */
+const waits = { ...writes, kind: "stream", isOpenEnded: true } as const;
 
 export const lockMethods: Readonly<Record<string, Method>> = {
   "/v3lockpb.Lock/Lock": unary([LockRequest, LockResponse], lock, waits),
@@ -117,6 +123,7 @@ export const lockMethods: Readonly<Record<string, Method>> = {
   "/v3electionpb.Election/Leader": unary([LeaderRequest, LeaderResponse], findLeader, reads),
   "/v3electionpb.Election/Observe": streaming([LeaderRequest, LeaderResponse], observe, {
     ...reads,
+    kind: "stream",
     streams: "responses",
     isOpenEnded: true,
   }),

@@ -198,8 +198,8 @@ function disable(): never {
   throw new ApiError("INVALID_PARAMETER", "authentication can't be turned off");
 }
 
-const ownRead = { access: "token", holds: "keys" } as const;
-const read = { access: "admin", holds: "keys" } as const;
+const ownRead = { kind: "admin", access: "token", holds: "keys" } as const;
+const read = { kind: "admin", access: "admin", holds: "keys" } as const;
 const write = { ...read, mutates: true } as const;
 
 export const userMethods: Methods = {

@@ -24,6 +24,10 @@ export const headerNames: ReadonlySet<string> = new Set([
   // Clients of the JSON gateway send gRPC metadata in headers prefixed with `grpc-metadata-`.
   "grpc-metadata-token",
   "grpc-metadata-hasleader",
+  "grpc-metadata-traceparent",
+  "grpc-metadata-tracestate",
+  "traceparent",
+  "tracestate",
   "origin",
   "user-agent",
 ]);
@@ -106,6 +110,11 @@ export class StreamSource implements CallSource {
   timeoutMs(): number {
     const { requestMaxMs } = this.#timeouts;
     return Math.min(readTimeout(this.#stream.headers) ?? requestMaxMs, requestMaxMs);
+  }
+
+  traceHeader(name: string): string | undefined {
+    const { headers } = this.#stream;
+    return headers.get(name) ?? headers.get(`grpc-metadata-${name}`);
   }
 
   evict(): void {

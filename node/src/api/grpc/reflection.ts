@@ -58,7 +58,14 @@ export function withReflection(methods: Methods): Methods {
         );
       }
     },
-    { access: "token", inNamespace: true, holds: "keys", streams: "both", isOpenEnded: true },
+    {
+      kind: "stream",
+      access: "token",
+      inNamespace: true,
+      holds: "keys",
+      streams: "both",
+      isOpenEnded: true,
+    },
   );
   return {
     ...methods,

@@ -1,16 +1,16 @@
 /** Creates a node's HTTP server from its routes. */
 
 import type { Config } from "../../config/index.ts";
-import type { Service } from "../../service/index.ts";
+import type { RequestMetrics, Service } from "../../service/index.ts";
 import type { CertificateSource } from "../../tls/index.ts";
 import type { ApiLog } from "../listener/index.ts";
-import type { RequestMetrics } from "./exchange.ts";
 import { ApiServer } from "./http-server.ts";
 import type { Route } from "./route.ts";
 import { accessRoutes } from "./routes/access.ts";
 import { backupRoutes } from "./routes/backup.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { consoleRoutes } from "./routes/console.ts";
+import { diagnosticRoutes } from "./routes/diagnostics.ts";
 import { errorRoutes } from "./routes/errors.ts";
 import { healthRoutes } from "./routes/health.ts";
 import { kvRoutes } from "./routes/kv.ts";
@@ -46,6 +46,7 @@ export const apiRoutes: readonly Route[] = [
   ...shardRoutes,
   ...backupRoutes,
   ...maintenanceRoutes,
+  ...diagnosticRoutes,
   ...healthRoutes,
   ...consoleRoutes,
   ...errorRoutes,

@@ -16,6 +16,7 @@ import {
   type ClientCertificate,
   NO_METHOD,
   type PublicFacts,
+  type RequestMetrics,
   type Service,
 } from "../../service/index.ts";
 import { type CertificateSource, certificateOf } from "../../tls/index.ts";
@@ -27,21 +28,6 @@ import type { Target } from "./request/target.ts";
 import { errorOf, problemResponse } from "./response/problem.ts";
 import type { ResponseLimits } from "./response/response-limits.ts";
 import type { PiecesResponse, Response, Route, StreamResponse } from "./route.ts";
-
-/** Records every finished request. Implemented by metrics/, and called on the hot path. */
-export interface RequestMetrics {
-  /**
-   * Records a finished request. Its `route` is the OpenAPI path, or "unknown" if there is none. Its
-   * `code` is the error code, "OK" for a success, or "CANCELED" if the client left.
-   */
-  finished(request: {
-    readonly method: string;
-    readonly route: string;
-    readonly status: number;
-    readonly code: string;
-    readonly seconds: number;
-  }): void;
-}
 
 /** Returns a function that gives a request its ID: the client's own, or a new, unique one. */
 export function requestIds(): (request: { readonly headers: IncomingHttpHeaders }) => string {
@@ -116,7 +102,6 @@ export class Exchange implements CallSource {
   readonly #options: ExchangeOptions;
   readonly #request: RawExchange["request"];
   readonly #response: RawExchange["response"];
-  #startedAt = performance.now();
   #ended = false;
   /** Whether the connection closes after this response. */
   #isLast = false;
@@ -133,12 +118,13 @@ export class Exchange implements CallSource {
     this.socket = raw.socket;
     this.#request = raw.request;
     this.#response = raw.response;
-    this.arrivedAtMs = this.#startedAt - options.waitedMs(this.#startedAt, raw.socket);
     const { headers: given } = raw.request;
     this.authorization = given.authorization;
     const needsToken = given.authorization !== undefined || isFromBrowser(given);
     this.certificate = needsToken ? null : certificateOf(raw.socket, options.certificate);
     this.admitted = options.admission.open(about.route ?? NO_METHOD, this);
+    const { openedAtMs } = this.admitted;
+    this.arrivedAtMs = openedAtMs - options.waitedMs(openedAtMs, raw.socket);
   }
 
   get name(): string {
@@ -163,6 +149,10 @@ export class Exchange implements CallSource {
     return peekTimeout(this.target.query, this.#request.headers, this.#options.timeouts);
   }
 
+  traceHeader(name: string): string | undefined {
+    return this.#request.headers[name]?.toString();
+  }
+
   evict(): void {
     this.socket.destroy();
   }
@@ -185,8 +175,7 @@ export class Exchange implements CallSource {
       this.fail(this.route?.mutates === true ? responseFailed(error) : error);
       return;
     }
-    if (response.type !== "stream")
-      this.#end("status" in response ? response.status : 200, "OK", null);
+    if (response.type !== "stream") this.#succeed();
   }
 
   /** Responds with the problem document of an error. */
@@ -194,26 +183,20 @@ export class Exchange implements CallSource {
     if (this.#ended) return;
     const apiError = errorOf(error, this.route);
     const delay = this.admitted.finish(apiError);
-    if (delay === undefined) {
-      this.#reject(apiError);
-      return;
-    }
-    this.#ended = true;
-    const failedAt = performance.now();
-    void delay.then(() => {
-      // Exclude the deliberate delay from the request's latency, so that no alert fires.
-      this.#startedAt += performance.now() - failedAt;
-      this.#reject(apiError);
-    });
+    // A deadline also passes when its client leaves, which says nothing about the store.
+    const isCanceled = apiError.code === "DEADLINE_EXCEEDED" && this.socket.destroyed;
+    // The deliberate delay isn't part of the request's latency, so that no alert fires.
+    this.#record(isCanceled ? "CANCELED" : apiError.code);
+    if (apiError.code === "INTERNAL" || apiError.code === "VALUE_UNREADABLE") this.#log(apiError);
+    if (delay === undefined) this.#reject(apiError);
+    else void delay.then(() => this.#reject(apiError));
   }
 
   #reject(apiError: ApiError): void {
     const response = problemResponse(apiError, this.requestId, this.#options.facts.clusterId());
     // Close the connection after a node error. Behind a Service, a new one can reach another node.
     this.#isLast ||= concernsNode(apiError.code);
-    // A deadline also passes when its client leaves, which says nothing about the store.
-    const isCanceled = apiError.code === "DEADLINE_EXCEEDED" && this.socket.destroyed;
-    this.#end(response.status, isCanceled ? "CANCELED" : apiError.code, apiError);
+    this.#close();
     // If the status was already sent, closing the connection is the only way to signal failure.
     if (this.#response.headersSent) this.#response.destroy();
     else this.#write(response.status, response.headers, response.body);
@@ -264,39 +247,33 @@ export class Exchange implements CallSource {
     this.#writeHead(200, reply.headers, null);
     response.once("close", () => this.admitted.close());
     reply.write(response, this.admitted).then(
-      () => this.#end(200, "OK", null),
+      () => this.#succeed(),
       (error: unknown) => this.fail(error),
     );
   }
 
-  #end(status: number, code: string, error: ApiError | null): void {
+  #succeed(): void {
+    this.#record("OK");
+    this.#close();
+  }
+
+  #record(code: string): void {
     this.#ended = true;
-    const seconds = (performance.now() - this.#startedAt) / 1000;
     const route = this.route?.path ?? "unknown";
-    const method = this.#request.method ?? "";
-    this.#options.metrics.finished({ method, route, status, code, seconds });
-    this.#log({ status, code, error, seconds });
+    this.#options.metrics.finished(this.#request.method ?? "", route, this.admitted.end(code));
+  }
+
+  #close(): void {
     void this.admitted.finish(null);
     this.admitted.close();
     this.#options.ended(this);
   }
 
-  #log(end: { status: number; code: string; error: ApiError | null; seconds: number }): void {
-    const { logger } = this.#options;
-    const failed = end.code === "INTERNAL" || end.code === "VALUE_UNREADABLE";
-    const level = failed ? "error" : "debug";
-    if (!logger.isLevelEnabled(level)) return;
-    // Keys and values are never logged.
-    const about = {
-      requestId: this.requestId,
-      method: this.#request.method,
-      route: this.route?.path ?? "unknown",
-      status: end.status,
-      code: end.code,
-      milliseconds: Math.round(end.seconds * 1e6) / 1000,
-      subject: this.admitted.identity?.subject ?? null,
-      ...(failed ? { err: end.error?.extras.cause } : {}),
-    };
-    logger[level](about, failed ? "request failed" : "request");
+  /** Logs an error that is the node's own. Keys and values are never logged. */
+  #log({ code, extras }: ApiError): void {
+    const { requestId, name: method } = this;
+    const subject = this.admitted.identity?.subject ?? null;
+    const about = { requestId, method, code, subject, err: extras.cause };
+    this.#options.logger.error(about, "request failed");
   }
 }

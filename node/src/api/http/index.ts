@@ -1,5 +1,4 @@
 /** Exports of the HTTP API. */
 export { apiRoutes, createHttpServer } from "./create.ts";
-export type { RequestMetrics } from "./exchange.ts";
 export type { ApiServer } from "./http-server.ts";
 export type { Route } from "./route.ts";

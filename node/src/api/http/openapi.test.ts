@@ -50,6 +50,7 @@ test("a public route has no access to data, and no route is declared twice", asy
   const open = route({
     method: "GET",
     url: "/v1/open",
+    kind: "admin",
     access: "public",
     mutates: false,
     schema: { summary: "", response: {} },

@@ -61,6 +61,7 @@ export type Method = "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 
 export interface RouteOptions<Query extends TProperties, Body>
   extends Pick<BodyRules, "emptyBody" | "jsonBytesMax" | "partsLimit">,
+    Pick<MethodRules, "kind">,
     Partial<Pick<MethodRules, "isOpenEnded" | "isLogin" | "inNamespace">> {
   readonly method: Method;
   /** The route's path in fastify's syntax, such as `/v1/cluster/members/:id`. */
@@ -140,6 +141,7 @@ export function route<Query extends TProperties, Body>(options: RouteOptions<Que
     url,
     path,
     name: `${method} ${path}`,
+    kind: options.kind,
     access,
     inNamespace: options.inNamespace,
     streams: options.streams ?? "nothing",

@@ -36,20 +36,31 @@ export function shardRoute<Query extends TProperties, Body>(
 }
 
 async function forward(
-  { method, url, mutates }: Route,
-  { service, context, headers, params, query, body }: Call<{ readonly shard?: number }>,
+  route: Route,
+  call: Call<{ readonly shard?: number }>,
 ): Promise<Response | null> {
-  const { shard } = query;
+  const { service, headers } = call;
+  const { shard } = call.query;
   if (shard === undefined) {
     // Behind a proxy, admin changes must name a shard, or they could reach the wrong one.
     const isProxied = headers["x-forwarded-for"] !== undefined || headers.forwarded !== undefined;
-    if (!(mutates && isProxied && service.gate.isSharded)) return null;
+    if (!(route.mutates && isProxied && service.gate.isSharded)) return null;
     throw new ApiError("INVALID_PARAMETER", "the store has several shards: name one with ?shard=");
   }
+  const response = await askShard(route, shard, call);
+  return response && { ...response, type: "plain", headers: jsonHeaders };
+}
+
+/** Has a shard's leader run a route's `handleHere`. Returns null if this node should run it. */
+export function askShard(
+  { method, url, mutates }: Route,
+  shard: number,
+  call: Pick<Call<object>, "service" | "context" | "params" | "query" | "body">,
+): ReturnType<Service["forwarding"]["forward"]> {
+  const { service, context, params, query, body } = call;
   const forwarded: Forwarded = { method, url, params, query, body };
   const request = { shard, mutates, body: Buffer.from(JSON.stringify(forwarded)) };
-  const response = await service.forwarding.forward(context, request);
-  return response && { ...response, type: "plain", headers: jsonHeaders };
+  return service.forwarding.forward(context, request);
 }
 
 /** Executes the requests that other nodes forward to this one. */

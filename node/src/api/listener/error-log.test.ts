@@ -5,7 +5,6 @@ import { limitErrorLines } from "./error-log.ts";
 test("a flood of failed requests adds few error lines", () => {
   const lines: object[] = [];
   const log = limitErrorLines({
-    isLevelEnabled: () => true,
     debug: () => undefined,
     error: (fields) => lines.push(fields),
   });

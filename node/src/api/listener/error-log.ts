@@ -3,7 +3,6 @@ import { LineLimit } from "../../service/index.ts";
 
 /** The part of pino's logger that the APIs use. */
 export interface ApiLog {
-  isLevelEnabled(level: string): boolean;
   debug(fields: object, message: string): void;
   error(fields: object, message: string): void;
 }
@@ -15,7 +14,6 @@ const ERROR_LINES_MAX = 10;
 export function limitErrorLines(log: ApiLog): ApiLog {
   const limit = new LineLimit(ERROR_LINES_MAX);
   return {
-    isLevelEnabled: (level) => log.isLevelEnabled(level),
     debug: (fields, message) => log.debug(fields, message),
     error: (fields, message) => {
       const suppressed = limit.admit(performance.now());

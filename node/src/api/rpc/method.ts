@@ -98,6 +98,7 @@ const requestSizes: Readonly<Record<Declaration["holds"], MethodRules["requestBy
 /** An RPC method's properties: who may call it, its request size limit, and whether it writes. */
 export interface Declaration
   extends Partial<Pick<Method, "mutates" | "isOpenEnded" | "isLogin" | "inNamespace">> {
+  readonly kind: MethodRules["kind"];
   readonly access: Access;
   /** Whether requests carry values, only keys, or credentials. This selects their size limit. */
   readonly holds: "values" | "keys" | "credentials";

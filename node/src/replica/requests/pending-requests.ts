@@ -3,8 +3,10 @@
  * administrative requests. The driver calls all kinds at the same points, and knows nothing else
  * about how they wait.
  */
+
 import type { Acceptance, Effects, Input, RaftStatus, Rejection } from "../../raft/index.ts";
 import type { ReplicaErrorCode } from "../api.ts";
+import type { ApplyTimes } from "../applier.ts";
 import type { Applied, StateSummary } from "../ports.ts";
 
 /**
@@ -54,7 +56,7 @@ export interface PendingRequests {
   /** Handles the requests that the Raft core rejected in a step. Ignores IDs it doesn't track. */
   rejected(rejections: readonly Rejection[]): void;
   /** Called after this node has applied a batch of entries. */
-  applied(applied: Applied, survived: Survived): void;
+  applied(applied: Applied, survived: Survived, times: ApplyTimes): void;
   /** Called after a snapshot install. The results of the entries that it covers are unknown. */
   replaced(summary: StateSummary): void;
   /** Fails requests whose deadline has passed, and allows rejected ones to be resent. */

@@ -4,11 +4,14 @@
  * leader rejects it, or if this node applies an entry of a later term without it. Terms never
  * decrease along the log, so the proposal can then never be applied.
  */
+
 import type { CommandResult } from "../../kv/index.ts";
 import type { Term } from "../../raft/index.ts";
 import { ReplicaError, type ReplicaErrorCode, unknownOutcome } from "../api.ts";
+import type { ApplyTimes } from "../applier.ts";
 import type { Deadline } from "../deadline.ts";
 import type { ProposalResult } from "../ports.ts";
+import { Stage } from "../stages.ts";
 import { LateOutcomes } from "./late-outcomes.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 
@@ -88,6 +91,7 @@ export class ProposalTable {
     const sequence = this.#pending.next;
     const data = encode(sequence);
     this.#bytes += data.length;
+    deadline.enter(Stage.leader);
     return new Promise((resolve, reject) => {
       const proposal = {
         sequence,
@@ -113,7 +117,10 @@ export class ProposalTable {
     }
     const parked = this.#parked.filter((proposal) => this.#pending.get(proposal.sequence));
     this.#parked = [];
-    for (const proposal of parked) proposal.routedTerm = term;
+    for (const proposal of parked) {
+      proposal.routedTerm = term;
+      proposal.deadline.timer?.enter(Stage.log, nowMs);
+    }
     return parked;
   }
 
@@ -123,6 +130,7 @@ export class ProposalTable {
     if (proposal === undefined || proposal.routedTerm === null) return;
     proposal.routedTerm = null;
     proposal.mayBeLost = false;
+    proposal.deadline.enter(Stage.leader);
     this.#parked.push(proposal);
   }
 
@@ -169,7 +177,7 @@ export class ProposalTable {
   }
 
   /** Resolves proposals with their results. Those that timed out are reported as late outcomes. */
-  settle(settled: readonly ProposalResult[]): void {
+  settle(settled: readonly ProposalResult[], times?: ApplyTimes): void {
     for (const { sequence, result } of settled) {
       const proposal = this.#remove(sequence);
       if (proposal === undefined) {
@@ -177,6 +185,10 @@ export class ProposalTable {
         continue;
       }
       this.#settled += 1;
+      if (times !== undefined) {
+        proposal.deadline.timer?.enter(Stage.apply, times.committedAtMs);
+        proposal.deadline.timer?.enter(Stage.execution, times.appliedAtMs);
+      }
       proposal.resolve(result);
     }
   }

@@ -3,6 +3,7 @@
  * between two steps share one barrier. A barrier that a leader change drops is requested again,
  * which is safe because a read has no effect.
  */
+
 import {
   type Input,
   type LogIndex,
@@ -14,6 +15,7 @@ import {
 import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
 import type { Deadline } from "../deadline.ts";
 import type { Applied, StateSummary } from "../ports.ts";
+import { Stage } from "../stages.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 import type { Accepted, PendingRequests } from "./pending-requests.ts";
 import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";
@@ -136,6 +138,7 @@ export class ReadBarriers implements PendingRequests {
   /** Waits for a read barrier, however many reads are waiting. */
   join(deadline: Deadline): Promise<LogIndex> {
     this.#waiting += 1;
+    deadline.enter(Stage.leader);
     return new Promise((resolve, reject) => {
       this.#joining.push({ deadline, resolve, reject, done: false });
     });
@@ -173,6 +176,8 @@ export class ReadBarriers implements PendingRequests {
           this.#granted[at] = { ...earlier, index, term };
       }
       this.#granted.push({ index, term, tick: asked.tick, waiters: asked.waiters });
+      if (index > position.appliedIndex)
+        for (const { deadline } of asked.waiters) deadline.enter(Stage.apply);
       this.confirmedAtMs = Math.max(this.confirmedAtMs, asked.askedAtMs);
       this.#age.confirmed({ askedAtMs: asked.askedAtMs, index, term });
     }
@@ -248,6 +253,7 @@ export class ReadBarriers implements PendingRequests {
     if (waiter.done) return;
     waiter.done = true;
     this.#waiting -= 1;
+    waiter.deadline.enter(Stage.execution);
     waiter.resolve(index);
   }
 

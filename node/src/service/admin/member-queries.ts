@@ -51,6 +51,8 @@ interface Definition<Request, Response> {
 
 interface ReportDefinition<Request, Entry>
   extends Omit<Definition<Request, Report<Entry>>, "respond"> {
+  /** How long the report waits for a member. A slower member is left out. */
+  readonly timeoutMs?: number;
   /** Returns the local node's entry in the report. */
   readonly describe: (node: AdminPort, request: Request) => Entry;
 }
@@ -78,7 +80,6 @@ export type ReportQuery<Request, Entry> = (
 /** The request of a query without parameters. */
 export const noParameters: JsonSchema<null> = Type.Unsafe(Type.Null());
 
-/** How long a report waits for a member. A slower member is left out. */
 const REPORT_TIMEOUT_MS = 2_000;
 
 /** Compiles the schema at its first use: most nodes never send or get a query. */
@@ -154,6 +155,7 @@ export class MemberQueries {
   /** Defines a query that goes to all members, each of which describes itself. */
   defineReport<Request, Entry extends { readonly name: string }>({
     describe,
+    timeoutMs = REPORT_TIMEOUT_MS,
     ...definition
   }: ReportDefinition<Request, Entry>): ReportQuery<Request, Entry> {
     const query = this.define({
@@ -164,7 +166,7 @@ export class MemberQueries {
       const node = this.#gate.nodeForAdmin(context);
       const members = [describe(node, request)];
       const silent: { name: string; why: string }[] = [];
-      const patience = context.deadline.within(REPORT_TIMEOUT_MS);
+      const patience = context.deadline.within(timeoutMs);
       const collect = async ({ id, name }: Member): Promise<void> => {
         try {
           const [entry] = (await query(id, request, patience)).members;

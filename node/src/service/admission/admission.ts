@@ -11,9 +11,15 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
+import {
+  errorInfo,
+  type LoginRequest,
+  type LoginResponse,
+  type RequestKind,
+  type Verb,
+} from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
-import { Cancellation, Deadline, type Runtime } from "../../replica/index.ts";
+import { Cancellation, Deadline, type Runtime, Stage } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import { type Audit, type Peer, recordRejection } from "../audit.ts";
 import type { Authorizer, ClientCertificate, Identity, Permission } from "../authorization.ts";
@@ -21,6 +27,8 @@ import type { Context } from "../context.ts";
 import type { Gate } from "../gate.ts";
 import type { MemoryBudget, MemoryKind } from "../limits/memory-budget.ts";
 import { onBehalfOf } from "../limits/scheduler.ts";
+import type { RequestMonitor } from "../monitoring/request-monitor.ts";
+import type { RequestRecord, RequestSource } from "../monitoring/request-record.ts";
 import type { UserSync } from "../users/user-sync.ts";
 import type { Clients, ClientUsage } from "./clients.ts";
 import type { FairQueue, Lane } from "./fair-queue.ts";
@@ -38,6 +46,8 @@ export type Access = Verb | "readOrWrite" | "token" | "public";
 
 /** What each API method declares for admission control, such as the access that it needs. */
 export interface MethodRules {
+  /** How metrics, reports, dashboards and alerts count the method's calls. */
+  readonly kind: RequestKind;
   readonly access: Access;
   /**
    * Set if the method confines a client to its namespace. Otherwise such a client is rejected. It's
@@ -58,14 +68,11 @@ export interface MethodRules {
 }
 
 /** One API call, as its transport (HTTP or gRPC) describes it. */
-export interface CallSource {
-  /** The method's name in the audit log. */
-  readonly name: string;
+export interface CallSource extends RequestSource {
   /** The `Authorization` header. */
   readonly authorization: string | undefined;
   /** The client's certificate. It's used only if there's no `Authorization` header. */
   readonly certificate: ClientCertificate | null;
-  readonly peer: Peer;
   /** Reports that the call's client has permissions, so that its connection counts as its own. */
   identified(identity: Identity): void;
   /** Handles a rejected client certificate: forces a reconnect, and returns the error. */
@@ -85,10 +92,12 @@ export interface AdmissionOptions {
   readonly memory: MemoryBudget;
   readonly audit: Audit | null;
   readonly userSync: UserSync;
+  readonly monitor: RequestMonitor;
 }
 
 /** The admission rules for a request that matches no method. */
 export const NO_METHOD: MethodRules = {
+  kind: "admin",
   access: "public",
   streams: "nothing",
   isOpenEnded: false,
@@ -166,6 +175,7 @@ export class AdmittedCall {
   /** When the call's headers arrived, and when its latest request did, on the monotonic clock. */
   readonly openedAtMs: number;
   receivedAtMs: number;
+  readonly record: RequestRecord;
   readonly #shared: Shared;
   readonly #rules: MethodRules;
   readonly #source: CallSource;
@@ -196,6 +206,7 @@ export class AdmittedCall {
     this.#source = source;
     this.openedAtMs = shared.runtime.monotonicMs();
     this.receivedAtMs = this.openedAtMs;
+    this.record = shared.monitor.open(source, rules.kind, this.openedAtMs);
     if (rules.access === "public") return;
     const turn = this.#verificationTurn(source.authorization);
     if (turn === undefined) {
@@ -203,6 +214,7 @@ export class AdmittedCall {
       return;
     }
     this.rejection = new ApiError("OVERLOADED", "the call ended before its token was verified");
+    this.record.enter(Stage.admission, this.openedAtMs);
     this.verifying = turn.then(() => {
       if (this.isOpen) this.#admit();
     });
@@ -267,6 +279,7 @@ export class AdmittedCall {
       large.delete(this);
     }
     this.owner = owner;
+    this.record.identity = owner;
   }
 
   /** Runs an API method so that all work it starts is scheduled fairly as this client's. */
@@ -282,7 +295,8 @@ export class AdmittedCall {
   context(timeoutMs: number, startedAtMs?: number): Context {
     const { gate, userSync, runtime } = this.#shared;
     const [identity, cancellation] = [this.identify(), this.#cancellation];
-    const deadline = new Deadline(runtime, timeoutMs, { startedAtMs, cancellation });
+    const timer = this.record;
+    const deadline = new Deadline(runtime, timeoutMs, { startedAtMs, cancellation, timer });
     const context = { identity, peer: this.#source.peer, deadline, call: this };
     if (identity === null) return context;
     if (identity.user === undefined) {
@@ -344,6 +358,17 @@ export class AdmittedCall {
     if (this.#rules.streams === "both") return;
     this.#permissions = permissions;
     this.#grantedTo = this.identity;
+    const { record } = this;
+    // The keys count for the tenant that the client belongs to under the rules that grant them.
+    if (record.identity !== null) record.identity = this.identity;
+    record.permissions = permissions;
+    if (record.kind === "read" && permissions[0]?.ranges[0]?.end) record.kind = "list";
+  }
+
+  /** Counts keys that a scan has passed. */
+  scanned(rows: number): void {
+    this.record.rows += rows;
+    this.#shared.monitor.progress(this.record);
   }
 
   /**
@@ -361,6 +386,7 @@ export class AdmittedCall {
    * @throws ApiError as `authorizeResponse`, or OUTCOME_UNKNOWN if the method may have written
    */
   authorizeResult(mutates: boolean): void {
+    this.#enter(Stage.sending);
     // An administrator may end its own access, and an open-ended call checks at each step.
     if (this.#rules.access === "admin" || this.#rules.isOpenEnded) return;
     try {
@@ -440,6 +466,8 @@ export class AdmittedCall {
   nextRequest(bytes: number): Promise<void> | undefined {
     this.#requests += 1;
     this.receivedAtMs = this.#shared.runtime.monotonicMs();
+    this.record.bytes += bytes;
+    this.record.enter(Stage.execution, this.receivedAtMs);
     if (!this.isOpen || this.#rules.isLogin) return undefined;
     const usage = this.#requests > 1 ? this.#usage : null;
     const paced =
@@ -467,8 +495,27 @@ export class AdmittedCall {
   count(bytes: number): void {
     const prepaidBytes = Math.min(bytes, this.#prepaidBytes);
     this.#prepaidBytes -= prepaidBytes;
-    const { clients } = this.#shared;
+    const { clients, monitor } = this.#shared;
     if (this.#usage !== null) clients.count(this.#usage, bytes - prepaidBytes);
+    this.record.bytes += bytes;
+    this.#enter(Stage.sending);
+    monitor.progress(this.record);
+  }
+
+  /**
+   * Completes the call's record. The transport calls it once, before any delay of an error.
+   * @param code "OK", "CANCELED" if the client has left, or the error code
+   */
+  end(code: string): RequestRecord {
+    const { record } = this;
+    record.code = code;
+    record.enter(Stage.sending, this.#shared.runtime.monotonicMs());
+    this.#shared.monitor.finish(record);
+    return record;
+  }
+
+  #enter(stage: Stage): void {
+    if (this.record.stage !== stage) this.record.enter(stage, this.#shared.runtime.monotonicMs());
   }
 
   /**
@@ -600,7 +647,9 @@ export class AdmittedCall {
     if (turn === undefined || this.#rules.isOpenEnded || this.#rules === NO_METHOD) return turn;
     const start = { startedAtMs: this.receivedAtMs };
     const deadline = new Deadline(this.#shared.runtime, this.#source.timeoutMs(), start);
+    this.record.enter(Stage.admission, this.receivedAtMs);
     return deadline.race(turn).then((result) => {
+      this.#enter(Stage.execution);
       if (result !== null) return;
       throw new ApiError("DEADLINE_EXCEEDED", "timed out behind this client's other requests");
     });

@@ -94,6 +94,16 @@ function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
   return id;
 }
 
+/** Returns a write's result, and counts it as a conflict if its condition didn't hold. */
+export function counted<Result extends CommandResult>(port: ClientPort, result: Result): Result {
+  const isConflict =
+    result.type === "failed"
+      ? result.code === "CONDITION_FAILED" || result.code === "CONFLICT"
+      : result.type === "transaction" && !result.succeeded && result.changes === 0;
+  if (isConflict && port.context.call) port.context.call.record.conflicts += 1;
+  return result;
+}
+
 export class Proposer {
   readonly #options: ProposerOptions;
   readonly #writes: Limiter;
@@ -177,14 +187,14 @@ export class Proposer {
   async #proposeNow(port: ClientPort, command: Command): Promise<Proposed> {
     const { identity, idempotency } = port.context;
     if (idempotency === undefined) {
-      return { result: await port.propose(command), isRepeated: false };
+      return { result: counted(port, await port.propose(command)), isRepeated: false };
     }
     if (!isRetryableCommand(command))
       throw new Error(`${command.type} can't have an idempotency key`);
     const fingerprint = this.#options.sealer.fingerprint(idempotency.parameters, idempotency.body);
     const mark = { id: idOf(identity, idempotency), fingerprint };
     const result = await port.propose({ type: "idempotent", mark, command });
-    if (result.type !== "repeated") return { result, isRepeated: false };
+    if (result.type !== "repeated") return { result: counted(port, result), isRepeated: false };
     const record = await port.idempotencyRecord(result.record);
     // Queue the comparison with the original request: thousands of retries may hash at once.
     const first =

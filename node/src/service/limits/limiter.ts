@@ -4,7 +4,7 @@
  * the tasks that need it. A waiting task leaves at its deadline, or when its client does.
  */
 import { fairShare } from "../../kv/index.ts";
-import type { Deadline } from "../../replica/index.ts";
+import { type Deadline, Stage } from "../../replica/index.ts";
 import { ApiError, isUnknown } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { clientKey } from "../context.ts";
@@ -96,7 +96,11 @@ export class Limiter {
     const size = Math.max(1, use.size ?? 1) + this.#limits.overhead;
     const isFree = client.waiting === 0 && this.#fits(client, size) && this.#hasRoom(client.group);
     if (isFree) this.#count(client, size);
-    else await this.#wait(client, size, use);
+    else {
+      use.deadline?.enter(Stage.admission);
+      await this.#wait(client, size, use);
+      use.deadline?.enter(Stage.execution);
+    }
     let hold: Deadline | undefined;
     try {
       if (!isFree && use.deadline?.hasPassed) throw this.#timedOut();

@@ -52,6 +52,22 @@ function groupByClient<M extends Member>(
   return [...groups.values()];
 }
 
+/** Which clients' watches a report shows, and how many bytes it leaves off the start of keys. */
+export interface WatchView {
+  includes(identity: Identity): boolean;
+  readonly hiddenBytes: number;
+}
+
+/** Returns what a view shows of the watches on a range. */
+export function restrict<M extends Member>(watched: Watched<M>, view: WatchView): Watched<M>[] {
+  const members = watched.members.filter(({ identity }) => view.includes(identity));
+  const { start, end } = watched.keys;
+  const shown = (key: Uint8Array): Uint8Array => key.subarray(view.hiddenBytes);
+  return members.length === 0
+    ? []
+    : [{ keys: { start: shown(start), end: end && shown(end) }, members }];
+}
+
 function slowest<T extends { readonly behind: number }>(items: T[]): T[] {
   return items.sort((a, b) => b.behind - a.behind).slice(0, WATCH_GROUPS_MAX);
 }

@@ -12,6 +12,7 @@
  *     after a crash. The applied index shows that.
  *   - `decouplePartitionedFilters` and `walTotalSizeLimit` set the wrong fields. Don't use them.
  */
+
 import { mkdirSync } from "node:fs";
 import binding from "rocksdb/binding.js";
 import type {
@@ -26,6 +27,7 @@ import type {
 } from "../../mvcc/index.ts";
 import { corrupt, createBatchLoader, StorageError } from "../../mvcc/index.ts";
 import { addon } from "../../native/index.ts";
+import type { EngineStats } from "../../replica/index.ts";
 import { RocksBatch } from "./rocksdb-batch.ts";
 import { RocksLoader } from "./rocksdb-loader.ts";
 import {
@@ -352,6 +354,20 @@ export class RocksEngine implements Engine {
     const files = Number(binding.db_get_property(this.#context, "rocksdb.total-sst-files-size"));
     const memory = binding.db_get_property(this.#context, "rocksdb.size-all-mem-tables");
     return files + Number(memory);
+  }
+
+  stats(): EngineStats {
+    this.#assertOpen();
+    const property = (name: string) => binding.db_get_property(this.#context, `rocksdb.${name}`);
+    // Without its statistics, which slow down every read, RocksDB reports stalls only in this text.
+    const stall = /Cumulative stall: ([\d:.]+)/.exec(property("dbstats"))?.[1] ?? "0";
+    const { storage } = addon;
+    return {
+      stalledMs: 1000 * stall.split(":").reduce((sum, part) => 60 * sum + Number(part), 0),
+      isStopped: property("is-write-stopped") === "1",
+      compactionDebtBytes: Number(property("estimate-pending-compaction-bytes")),
+      cache: storage && { hits: storage.countBlocks(1), misses: storage.countBlocks(0) },
+    };
   }
 
   async close(): Promise<void> {

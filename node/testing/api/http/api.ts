@@ -118,7 +118,7 @@ export async function makeApiWith(
   const server = createHttpServer({
     service,
     config,
-    metrics: { finished: ({ code }) => finished.push(code) },
+    metrics: { finished: (_method, _route, { code }) => finished.push(code) },
     logger,
     certificate,
   });

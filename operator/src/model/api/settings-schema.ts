@@ -16,6 +16,10 @@ function setting(
   return Type.Optional(Type.Integer({ description, minimum: min, maximum: max }));
 }
 
+function visibility(description: string) {
+  return Type.Optional(oneOf(description, { values: ["hidden", "shown"] }));
+}
+
 export const settingsSchema = Type.Object(
   {
     limits: Type.Optional(
@@ -138,6 +142,20 @@ export const settingsSchema = Type.Object(
             },
           ]),
         },
+      ),
+    ),
+    monitoring: Type.Optional(
+      Type.Object(
+        {
+          slowRequestMs: setting("Duration from which a request is logged as slow. Milliseconds.", {
+            min: 1,
+            max: 3_600_000,
+          }),
+          keysInLogs: visibility("Whether the log names the first key of a slow request."),
+          keysInTraces: visibility("Whether a trace names the first keys of a request."),
+          tenantsInMetrics: visibility("Whether the metrics, which need no token, name tenants."),
+        },
+        { description: "What logs, traces and metrics show.", ...emptiable },
       ),
     ),
     audit: Type.Optional(

@@ -103,6 +103,33 @@ const resources = Type.Object(
   },
 );
 
+const tracing = Type.Object(
+  {
+    endpoint: text("Base URL of an OTLP receiver, such as `http://collector.monitoring:4318`.", {
+      max: 512,
+      rules: [
+        {
+          rule: "self.matches('^https?://[^/@]+(/.*)?$')",
+          message: "must be an http:// or https:// URL without credentials",
+        },
+      ],
+    }),
+    protocol: oneOf("The receiver's protocol. `grpc` usually has the port 4317.", {
+      values: ["http/protobuf", "grpc"],
+      default: "http/protobuf",
+    }),
+    samplingRatePerMillion: whole(
+      "How many requests without a `traceparent` start a trace. The others follow their caller.",
+      { min: 0, max: 1_000_000, default: 0 },
+    ),
+  },
+  {
+    description:
+      "OpenTelemetry traces of requests. Other `OTEL_*` variables go in `podTemplate.env`. " +
+      "A change rolls the pods.",
+  },
+);
+
 const monitoring = Type.Object(
   {
     serviceMonitor: Type.Object(
@@ -138,8 +165,9 @@ const monitoring = Type.Object(
       },
       { description: "A ConfigMap with a dashboard, for the sidecar of Grafana." },
     ),
+    tracing: Type.Optional(tracing),
   },
-  { description: "Objects for Prometheus and Grafana." },
+  { description: "Objects for Prometheus and Grafana, and traces." },
 );
 
 const networkPolicy = Type.Object(

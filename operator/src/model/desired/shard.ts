@@ -21,7 +21,7 @@ function complete({ metadata }: KVCluster, spec: unknown): KVClusterSpec | null 
 
 /** Returns a shard's spec: the parent's, without the fields of objects that all shards share. */
 export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVClusterSpec {
-  const { sharding: _h, service: _s, monitoring: _m, networkPolicy: _n, ...own } = parent.spec;
+  const { sharding: _h, service: _s, monitoring, networkPolicy: _n, ...own } = parent.spec;
   const { rotateEvery: _r, deleteOldKeysAfter: _d, ...encryption } = own.encryption;
   const operatorClass = own.operatorClass ?? parent.status?.operatorClass;
   const spec = complete(parent, {
@@ -30,6 +30,7 @@ export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVCluster
     ...(operatorClass === undefined ? {} : { operatorClass }),
     auth: { ...own.auth, policies: [], users: [], quotas: [] },
     encryption,
+    ...(monitoring.tracing && { monitoring: { tracing: monitoring.tracing } }),
     paused: false,
   });
   if (spec === null) throw new Error(`${parent.metadata.name} yields an invalid spec for a shard`);

@@ -6,9 +6,9 @@ import { randomUUID } from "node:crypto";
 import { ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import { closeOnInput, type ErrorCode } from "@kvcluster/protocol";
+import type { RequestMetrics } from "../../../service/index.ts";
 import { ApiError, type Service } from "../../../service/index.ts";
 import type { ApiLog } from "../../listener/index.ts";
-import type { RequestMetrics } from "../exchange.ts";
 import { problemResponse } from "../response/problem.ts";
 import { isShakingHands } from "./listener.ts";
 
@@ -55,7 +55,7 @@ export function respondToConnectionError(
   service.admission.recordUnreadable(socket, rejection);
   const response = problemResponse(rejection, randomUUID(), null);
   const { status, headers, body } = response;
-  metrics.finished({ method: "", route: "unknown", status, code: rejection.code, seconds: 0 });
+  metrics.finished("", "unknown", { kind: "admin", code: rejection.code, durationMs: 0 });
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, "connection: close"];
   for (let i = 0; i < headers.length; i += 2) lines.push(`${headers[i]}: ${headers[i + 1]}`);
   lines.push(`content-length: ${Buffer.byteLength(body)}`, "", "");

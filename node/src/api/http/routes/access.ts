@@ -63,6 +63,7 @@ export const accessRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/login",
+    kind: "admin",
     access: "public",
     mutates: false,
     isLogin: true,
@@ -81,6 +82,7 @@ export const accessRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/access",
+    kind: "admin",
     access: "token",
     inNamespace: true,
     mutates: false,
@@ -93,6 +95,7 @@ export const accessRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/access/rules",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {

@@ -14,6 +14,7 @@ const simpleRoutes = actions.map(([action, summary]) =>
   route({
     method: action === "status" ? "GET" : "POST",
     url: action === "status" ? "/v1/backup" : `/v1/backup/${action}`,
+    kind: "admin",
     access: "admin",
     mutates: action !== "status",
     schema: { summary, response: { 200: backupStatusSchema } },
@@ -33,6 +34,7 @@ export const backupRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/backup/promote",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {

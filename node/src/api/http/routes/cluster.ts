@@ -112,6 +112,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "GET",
     url: "/v1/cluster",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -127,6 +128,7 @@ export const clusterRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/cluster/bootstrap",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -139,6 +141,7 @@ export const clusterRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/cluster/join",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -152,6 +155,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "GET",
     url: "/v1/cluster/members",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -166,6 +170,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "POST",
     url: "/v1/cluster/members",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -179,6 +184,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "POST",
     url: "/v1/cluster/members/:id/promote",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -191,6 +197,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "POST",
     url: "/v1/cluster/members/:id/demote",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -203,6 +210,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "DELETE",
     url: "/v1/cluster/members/:id",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -215,6 +223,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "PATCH",
     url: "/v1/cluster/members/:id",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -231,6 +240,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "POST",
     url: "/v1/cluster/leader",
+    kind: "admin",
     access: "admin",
     emptyBody: {},
     mutates: true,
@@ -244,6 +254,7 @@ export const clusterRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/cluster/drain",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -256,6 +267,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "POST",
     url: "/v1/cluster/members/:id/drain",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -269,6 +281,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "GET",
     url: "/v1/cluster/watches",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -281,6 +294,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "GET",
     url: "/v1/cluster/security",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -293,6 +307,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "GET",
     url: "/v1/cluster/tenants",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -306,6 +321,7 @@ export const clusterRoutes: readonly Route[] = [
   shardRoute({
     method: "GET",
     url: "/v1/cluster/history",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {

@@ -140,6 +140,7 @@ export const consoleRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: CONSOLE_PATH,
+    kind: "admin",
     access: "public",
     mutates: false,
     schema: {
@@ -151,6 +152,7 @@ export const consoleRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/",
+    kind: "admin",
     access: "public",
     mutates: false,
     schema: { summary: "Redirect to the web console", response: { 302: noContent("Found") } },

@@ -20,6 +20,7 @@ export const errorRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/errors/:code",
+    kind: "admin",
     access: "public",
     mutates: false,
     schema: {

@@ -12,6 +12,7 @@ function probe(path: HealthPath, schema: Pick<Route["schema"], "summary" | "resp
   return route({
     method: "GET",
     url: path,
+    kind: "admin",
     access: "public",
     mutates: false,
     schema,

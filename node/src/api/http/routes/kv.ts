@@ -192,6 +192,7 @@ export const kvRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: KEY_ROUTE_PATH,
+    kind: "read",
     access: "read",
     inNamespace: true,
     mutates: false,
@@ -207,6 +208,7 @@ export const kvRoutes: readonly Route[] = [
   route({
     method: "HEAD",
     url: KEY_ROUTE_PATH,
+    kind: "read",
     access: "read",
     inNamespace: true,
     mutates: false,
@@ -222,6 +224,7 @@ export const kvRoutes: readonly Route[] = [
   route({
     method: "PUT",
     url: KEY_ROUTE_PATH,
+    kind: "write",
     access: "write",
     inNamespace: true,
     mutates: true,
@@ -238,6 +241,7 @@ export const kvRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     url: KEY_ROUTE_PATH,
+    kind: "write",
     access: "write",
     inNamespace: true,
     mutates: true,

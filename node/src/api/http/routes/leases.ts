@@ -82,6 +82,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/leases",
+    kind: "write",
     access: "write",
     inNamespace: true,
     mutates: true,
@@ -96,6 +97,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/leases",
+    kind: "list",
     access: "token",
     inNamespace: true,
     mutates: false,
@@ -109,6 +111,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/leases/:id",
+    kind: "read",
     access: "token",
     inNamespace: true,
     mutates: false,
@@ -122,6 +125,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/leases/:id/renew",
+    kind: "write",
     access: "write",
     inNamespace: true,
     // Renewals are safe to retry: an expired lease stays expired, and a repeat changes nothing.
@@ -137,6 +141,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     url: "/v1/leases/:id",
+    kind: "write",
     access: "write",
     inNamespace: true,
     mutates: true,

@@ -91,6 +91,7 @@ export const maintenanceRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/compact",
+    kind: "admin",
     access: "admin",
     inNamespace: "write",
     mutates: true,
@@ -104,6 +105,7 @@ export const maintenanceRoutes: readonly Route[] = [
   shardRoute({
     method: "GET",
     url: "/v1/status",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -115,6 +117,7 @@ export const maintenanceRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/maintenance/hash",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -126,6 +129,7 @@ export const maintenanceRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/maintenance/snapshot",
+    kind: "stream",
     access: "admin",
     streams: "responses",
     mutates: false,

@@ -202,6 +202,7 @@ export const rangeRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/kv",
+    kind: "list",
     access: "read",
     inNamespace: true,
     mutates: false,
@@ -215,6 +216,7 @@ export const rangeRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     url: "/v1/kv",
+    kind: "write",
     access: "write",
     inNamespace: true,
     mutates: true,

@@ -15,6 +15,7 @@ export const shardRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/shards",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: { summary: "List the shards, their ranges and the running move", response },
@@ -23,6 +24,7 @@ export const shardRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/shards/locate",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: {
@@ -38,6 +40,7 @@ export const shardRoutes: readonly Route[] = [
   route({
     method: "PUT",
     url: "/v1/shards",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -51,6 +54,7 @@ export const shardRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/shards/recover",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -64,6 +68,7 @@ export const shardRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/shards/move",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: { summary: "Start to move a prefix to a shard", body: moveRequestSchema, response },
@@ -73,6 +78,7 @@ export const shardRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     url: "/v1/shards/move",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: { summary: "Cancel the running move", response },

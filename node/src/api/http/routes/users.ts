@@ -145,6 +145,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/users",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: { summary: "List the users", response: { 200: userListSchema } },
@@ -154,6 +155,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/users/:name",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: { summary: "Get a user", params, response: { 200: userInfoSchema } },
@@ -163,6 +165,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "PUT",
     url: "/v1/users/:name",
+    kind: "admin",
     access: "admin",
     mutates: true,
     jsonBytesMax: BODY_BYTES_MAX,
@@ -178,6 +181,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     url: "/v1/users/:name",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -198,6 +202,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     url: "/v1/tenants/history",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {
@@ -215,6 +220,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/roles",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: { summary: "List the roles", response: { 200: roleListSchema } },
@@ -224,6 +230,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/roles/:name",
+    kind: "admin",
     access: "admin",
     mutates: false,
     schema: { summary: "Get a role", params, response: { 200: roleInfoSchema } },
@@ -233,6 +240,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "PUT",
     url: "/v1/roles/:name",
+    kind: "admin",
     access: "admin",
     mutates: true,
     jsonBytesMax: BODY_BYTES_MAX,
@@ -251,6 +259,7 @@ export const userRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     url: "/v1/roles/:name",
+    kind: "admin",
     access: "admin",
     mutates: true,
     schema: {

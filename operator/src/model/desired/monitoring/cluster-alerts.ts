@@ -1,9 +1,12 @@
 /** The alerts of one KVCluster: on consensus, storage, keys, the audit log and shards. */
+
 import type { KVCluster } from "../../api/types.ts";
 import type { Alert } from "./alert.ts";
+import { writeRoutes } from "./route-kinds.ts";
 import {
   joinedSeriesOf,
   joinedShards,
+  routeMatcher,
   type Series,
   seriesOf,
   titleOf,
@@ -205,8 +208,7 @@ function p99(buckets: string): string {
 function latencyAlerts(cluster: KVCluster): Alert[] {
   const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
-  const routes = "/v1/(kv|batch).*|/etcdserverpb.KV/(Put|DeleteRange|Txn)";
-  const writes = `method=~"PUT|DELETE|POST",route=~"${routes}"`;
+  const writes = `method!~"GET|HEAD",${routeMatcher(writeRoutes)}`;
   const failed = `sum by (shard) (rate(${of("kvcluster_proposals_failed_total")}[5m]))`;
   const accepted = `sum by (shard) (rate(${of("kvcluster_proposals_accepted_total")}[5m]))`;
   return [

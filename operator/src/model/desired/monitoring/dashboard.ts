@@ -1,14 +1,17 @@
 /**
  * ConfigMap NAME-dashboard: a Grafana dashboard for one KVCluster, which Grafana's sidecar loads.
  */
+
 import type { JsonObject } from "../../api/json.ts";
 import type { KVCluster } from "../../api/types.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import { childNames } from "../../names.ts";
 import { hasSharding } from "../../store.ts";
 import { childMetadata } from "../metadata.ts";
+import { readRoutes, writeRoutes } from "./route-kinds.ts";
 import {
   joinedSeriesOf,
+  routeMatcher,
   type Series,
   seriesOf,
   shardSeriesOf,
@@ -127,6 +130,9 @@ function shards(of: Series, all: Series): Row {
 }
 
 function requests(of: Series): Row {
+  const byKind = of("kvcluster_request_duration_seconds_bucket", 'kind!~"stream|admin"');
+  const timed = routeMatcher([...readRoutes, ...writeRoutes]);
+  const byRoute = of("kvcluster_http_request_duration_seconds_bucket", timed);
   return {
     title: "Requests",
     panels: [
@@ -136,16 +142,20 @@ function requests(of: Series): Row {
           legend: "{{code}}",
         },
       ]),
-      seconds("Request duration, p99", "The 99th percentile, by method.", [
-        {
-          expression: quantile(
-            0.99,
-            "method",
-            // Exclude watches from the latency, because a watch lasts until its client disconnects.
-            of("kvcluster_http_request_duration_seconds_bucket", 'route!="/v1/watch"'),
-          ),
-          legend: "{{method}}",
-        },
+      seconds("Request duration, p99", "All APIs by kind, without streams and admin requests.", [
+        { expression: quantile(0.99, "kind", byKind), legend: "{{kind}}" },
+      ]),
+      seconds("Request duration by method, p99", "The same requests, by method.", [
+        { expression: quantile(0.99, "method, route", byRoute), legend: "{{method}} {{route}}" },
+      ]),
+      perSecond("Slow requests", "The nodes log them, and kv top shows them.", [
+        perPod(rate(of("kvcluster_slow_requests_total"))),
+      ]),
+      share("Waiting for a processor", "Time in which a node had work, but couldn't run.", [
+        perPod(rate(of("kvcluster_cpu_wait_seconds_total"))),
+      ]),
+      share("RocksDB's write stalls", "Time in which writes waited for compactions.", [
+        perPod(rate(of("kvcluster_rocksdb_write_stall_seconds_total"))),
       ]),
       count("Proposals", "Accepted and failed proposals per second.", [
         {
@@ -258,8 +268,8 @@ function processes(of: Series): Row {
     panels: [
       bytes("Memory", "Resident memory.", [perPod(of("process_resident_memory_bytes"))]),
       count("CPU", "Cores in use.", [perPod(rate(of("process_cpu_seconds_total")))]),
-      seconds("Event-loop lag, p99", "Must stay well below the election timeout.", [
-        perPod(of("nodejs_eventloop_lag_p99_seconds")),
+      seconds("Longest stall of the event loop", "Must stay well below the election timeout.", [
+        perPod(of("kvcluster_event_loop_stall_max_seconds")),
       ]),
       count("Snapshots", "Snapshots sent to lagging members, and installed by them.", [
         { expression: of("kvcluster_snapshots_sent_total"), legend: "sent {{pod}}" },

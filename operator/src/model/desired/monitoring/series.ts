@@ -45,3 +45,8 @@ export function withUniformShard(cluster: KVCluster, series: string): string {
 export function titleOf({ metadata }: KVCluster): string {
   return `${metadata.namespace}/${metadata.name}`;
 }
+
+/** Returns a label matcher for some routes. Braces get a class, which needs no escaping. */
+export function routeMatcher(routes: readonly string[]): string {
+  return `route=~"${[...new Set(routes)].join("|").replace(/[{}]/g, "[$&]")}"`;
+}

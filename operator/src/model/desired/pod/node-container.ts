@@ -64,6 +64,20 @@ function environment(cluster: KVCluster, own: readonly JsonObject[]): readonly J
   ];
 }
 
+/** Returns OpenTelemetry's variables, except those that `podTemplate.env` sets. */
+function tracingEnvironment({ metadata, spec }: KVCluster): readonly JsonObject[] {
+  const { tracing } = spec.monitoring;
+  if (tracing === undefined) return [];
+  const pod = `k8s.namespace.name=${metadata.namespace},k8s.pod.name=$(${NAME_VARIABLE})`;
+  return [
+    { name: "OTEL_EXPORTER_OTLP_ENDPOINT", value: tracing.endpoint },
+    { name: "OTEL_EXPORTER_OTLP_PROTOCOL", value: tracing.protocol },
+    { name: "OTEL_TRACES_SAMPLER", value: "parentbased_traceidratio" },
+    { name: "OTEL_TRACES_SAMPLER_ARG", value: String(tracing.samplingRatePerMillion / 1_000_000) },
+    { name: "OTEL_RESOURCE_ATTRIBUTES", value: pod },
+  ].filter(({ name }) => !spec.podTemplate.env?.some((own) => own.name === name));
+}
+
 function get(path: string): JsonObject {
   return {
     httpGet: { path, port: "metrics", scheme: "HTTP" },
@@ -108,7 +122,12 @@ export function baseContainer(
 export function buildNodeContainer(inputs: DesiredInputs): JsonObject {
   return {
     name: NODE_CONTAINER,
-    ...baseContainer(inputs, [ownName, ownZone, ...tlsEnvironment(inputs.cluster)]),
+    ...baseContainer(inputs, [
+      ownName,
+      ownZone,
+      ...tlsEnvironment(inputs.cluster),
+      ...tracingEnvironment(inputs.cluster),
+    ]),
     ports: [
       { name: "http", containerPort: ports.http, protocol: "TCP" },
       { name: "peer", containerPort: ports.peer, protocol: "TCP" },
