@@ -6,28 +6,15 @@ import { createCipheriv, createDecipheriv, randomBytes, randomUUID } from "node:
 import { type FileHandle, open, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
+import { type Batch, isBatchFull, type PlannedWrite } from "@kvcluster/client/tasks";
 
-/** Maximum writes per batch, so that it fits in one transaction with default node limits. */
-const BATCH_WRITES_MAX = 128;
-const BATCH_BYTES_MAX = 1_048_576;
 const CIPHER = "aes-256-gcm";
-
-export interface PlannedWrite {
-  readonly key: Uint8Array;
-  /** The value to write, or null to delete the key. */
-  readonly value: Uint8Array | null;
-  /** The live key's `modRevision` when the plan was made, or 0 if it didn't exist. */
-  readonly modRevision: number;
-}
-
-export type Batch = readonly PlannedWrite[];
 
 export class PlanFile {
   readonly #file: FileHandle;
   readonly #key = randomBytes(32);
   readonly #frames: { bytes: number; nonce: Buffer; tag: Buffer }[] = [];
   #pending: PlannedWrite[] = [];
-  #pendingBytes = 0;
 
   private constructor(file: FileHandle) {
     this.#file = file;
@@ -41,11 +28,8 @@ export class PlanFile {
   }
 
   async add(write: PlannedWrite): Promise<void> {
-    const bytes = write.key.byteLength + (write.value?.byteLength ?? 0);
-    const isFull = this.#pending.length >= BATCH_WRITES_MAX;
-    if (isFull || this.#pendingBytes + bytes > BATCH_BYTES_MAX) await this.#flush();
+    if (isBatchFull(this.#pending, write)) await this.#flush();
     this.#pending.push(write);
-    this.#pendingBytes += bytes;
   }
 
   async *batches(): AsyncGenerator<Batch, void, void> {
@@ -71,6 +55,5 @@ export class PlanFile {
     await this.#file.appendFile(sealed);
     this.#frames.push({ bytes: sealed.byteLength, nonce, tag: cipher.getAuthTag() });
     this.#pending = [];
-    this.#pendingBytes = 0;
   }
 }

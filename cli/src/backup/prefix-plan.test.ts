@@ -3,9 +3,10 @@ import { readdirSync } from "node:fs";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { Entry } from "@kvcluster/client";
+import type { Mode } from "@kvcluster/client/tasks";
 import { makeDirectory } from "../../../tests/temporary-directory.test-kit.ts";
 import { PlanFile } from "./plan-file.ts";
-import { type Mode, planPrefix } from "./prefix-plan.ts";
+import { planPrefix } from "./prefix-plan.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 const text = (data: Uint8Array): string => Buffer.from(data).toString("latin1");

@@ -1,64 +1,33 @@
 /**
- * Plans a prefix restore with a merge join of the archived and the live keys. It never writes to
- * the store. A dump that is incomplete or out of order fails the whole plan, because its missing
- * keys would look like keys to delete.
+ * Plans a prefix restore from the archive. It never writes to the store. A dump that is incomplete
+ * or out of order fails the whole plan, because its missing keys would look like keys to delete.
  */
 import type { Entry, KVStoreClient } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
+import {
+  type PlannedKey,
+  type PrefixPlan,
+  planRestore,
+  type RestoreParts,
+} from "@kvcluster/client/tasks";
 import { prefixEnd } from "@kvcluster/protocol";
 import { show } from "../session.ts";
-import type { PlannedWrite } from "./plan-file.ts";
 
-export type Mode = "add" | "overwrite" | "mirror";
-export type Action =
-  | "add"
-  | "overwrite"
-  | "delete"
-  | "unchanged"
-  | "keepChanged"
-  | "keepNewer"
-  | "skipLeased"
-  | "skipKubernetes";
-
-const EXAMPLES_MAX = 10;
-
-/** Counts keys, and keeps the first few as examples. */
-export class Tally {
-  count = 0;
-  readonly examples: string[] = [];
-
-  add(key: Uint8Array): void {
-    this.count += 1;
-    if (this.examples.length < EXAMPLES_MAX) this.examples.push(show(key));
-  }
-}
-
-export interface PrefixPlan {
-  /** The revision of the archived state. */
-  readonly revision: number;
-  readonly keys: Readonly<Record<Action, Tally>>;
-}
-
-export interface PlanParts {
+export interface PlanParts extends Pick<RestoreParts, "mode" | "live" | "onWrite"> {
   readonly prefix: string;
   readonly into: string;
-  readonly mode: Mode;
   /** The output of the backup tool's `dump`. */
   readonly dump: AsyncIterable<string>;
-  /** The live keys under the destination prefix (`into`), in key order. */
-  readonly live: AsyncIterator<Entry, void>;
-  readonly onWrite: (write: PlannedWrite) => Promise<void>;
 }
 
-interface ArchivedKey {
+interface ArchivedKey extends PlannedKey {
   readonly key: Buffer;
   readonly value: Buffer;
-  readonly modRevision: number;
   readonly hasLease: boolean;
 }
 
 /** Whether a key is one of Kubernetes' Leases or Events. An old Lease would depose a leader. */
-function isLeaseOrEvent({ key, value }: Pick<Entry, "key" | "value">): boolean {
+function isLeaseOrEvent({ key, value }: PlannedKey): boolean {
   const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
   return (
     /^(k8s\0|k8s:enc:|\{"kind":"(Lease|LeaseCandidate|Event)",)/.test(
@@ -67,55 +36,14 @@ function isLeaseOrEvent({ key, value }: Pick<Entry, "key" | "value">): boolean {
   );
 }
 
-function chooseAction(mode: Mode, archived: ArchivedKey | null, live: Entry | null): Action {
-  if (archived?.hasLease || live?.lease) return "skipLeased";
-  if ([archived, live].some((one) => one !== null && isLeaseOrEvent(one))) return "skipKubernetes";
-  if (live === null) return "add";
-  if (archived === null) return mode === "mirror" ? "delete" : "keepNewer";
-  if (archived.value.equals(live.value)) return "unchanged";
-  return mode === "add" ? "keepChanged" : "overwrite";
-}
-
 /** Plans the writes that restore a prefix. If it throws, the caller must discard those writes. */
-export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
-  const keys = {
-    add: new Tally(),
-    overwrite: new Tally(),
-    delete: new Tally(),
-    unchanged: new Tally(),
-    keepChanged: new Tally(),
-    keepNewer: new Tally(),
-    skipLeased: new Tally(),
-    skipKubernetes: new Tally(),
-  };
-  const record = async (key: Uint8Array, archived: ArchivedKey | null, live: Entry | null) => {
-    const action = chooseAction(parts.mode, archived, live);
-    keys[action].add(key);
-    if (action !== "add" && action !== "overwrite" && action !== "delete") return;
-    await parts.onWrite({
-      key,
-      value: archived?.value ?? null,
-      modRevision: live?.modRevision ?? 0,
-    });
-  };
-  // Read the cluster's keys only once the backup's keys arrive, which may take minutes.
-  let next: IteratorResult<Entry, void> | undefined;
-  /** Adds live keys before `key` (all if null) to the plan, and returns `key`'s live entry. */
-  const advanceTo = async (key: Buffer | null): Promise<Entry | null> => {
-    next ??= await parts.live.next();
-    while (!next.done && (key === null || key.compare(next.value.key) >= 0)) {
-      const entry = next.value;
-      next = await parts.live.next();
-      if (key?.equals(entry.key)) return entry;
-      await record(entry.key, null, entry);
-    }
-    return null;
-  };
-  const revision = await readDump(parts, async (one) =>
-    record(one.key, one, await advanceTo(one.key)),
-  );
-  await advanceTo(null);
-  return { revision, keys };
+export function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
+  return planRestore({
+    ...parts,
+    show,
+    isKubernetes: isLeaseOrEvent,
+    readPast: (visit) => readDump(parts, visit),
+  });
 }
 
 /**

@@ -1,14 +1,15 @@
 /** `kv backup restore-prefix`: shows a plan, asks for confirmation, and applies that plan. */
 import { tmpdir } from "node:os";
 import type { EntryPage, KVStoreClient } from "@kvcluster/client";
+import type { Mode, PrefixPlan, PrefixWriter, Tally } from "@kvcluster/client/tasks";
 import { ConditionFailedError, UsageError } from "../exit-codes.ts";
 import type { Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import { countOf, StageProgress } from "./display.ts";
 import { ownReaderFlags } from "./own-timeline.ts";
 import { PlanFile } from "./plan-file.ts";
-import { liveEntries, type Mode, type PrefixPlan, planPrefix, type Tally } from "./prefix-plan.ts";
-import { PrefixWriter } from "./prefix-writer.ts";
+import { liveEntries, planPrefix } from "./prefix-plan.ts";
+import { writerFor } from "./prefix-writer.ts";
 import { archiveUrl, localRecord, type SourceFlags } from "./source.ts";
 import { toolOutput, withSignal } from "./tool.ts";
 
@@ -108,7 +109,7 @@ async function confirmAndApply(run: Run, plan: PrefixPlan): Promise<void> {
   const { session, flags } = run;
   const { add, overwrite, delete: deleted } = plan.keys;
   const total = add.count + overwrite.count + deleted.count;
-  const writer = new PrefixWriter(run.client);
+  const writer = writerFor(run.client);
   if (!session.wantsDocuments) await printPlan(session, plan);
   if (total > 0 && flags.dryRun !== true) {
     const what = `Add ${add.count}, overwrite ${overwrite.count} and delete ${deleted.count} keys`;

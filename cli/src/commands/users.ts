@@ -2,6 +2,7 @@
 import type { ClusterAdmin } from "@kvcluster/client";
 import { KVClientError, withoutLineBreak } from "@kvcluster/client/internal";
 import { generatePassword, hashPassword } from "@kvcluster/client/password";
+import { CHOSEN_PASSWORD_PATTERN, ownRole } from "@kvcluster/client/tasks";
 import {
   USER_NAME_PATTERN,
   USER_PASSWORDS_MAX,
@@ -25,9 +26,6 @@ interface Flags extends PermissionFlags {
 }
 
 type Words = readonly string[];
-
-/** A valid password: one line of at least 8 characters (NIST SP 800-63B) that fits a login. */
-const CHOSEN_FORM = /^.{8,256}$/u;
 
 export async function add(session: Session, [name = ""]: Words, flags: Flags): Promise<void> {
   if (!USER_NAME_PATTERN.test(name)) {
@@ -146,11 +144,6 @@ async function deleteUnusedRole(admin: ClusterAdmin, role: string): Promise<void
   });
 }
 
-/** Returns the name of the role that `--prefix` creates. */
-function ownRole(user: string): string {
-  return `user:${user}`;
-}
-
 /** Generates or reads a password. Returns its hash, and the password too if it was generated. */
 async function newPassword(
   session: Session,
@@ -166,6 +159,7 @@ async function newPassword(
   }
   const bytes = withoutLineBreak(Buffer.from(await readAll(session.streams.stdin)));
   const chosen = new TextDecoder().decode(bytes);
-  if (CHOSEN_FORM.test(chosen)) return { password: null, hashes: [await hashPassword(chosen)] };
+  if (CHOSEN_PASSWORD_PATTERN.test(chosen))
+    return { password: null, hashes: [await hashPassword(chosen)] };
   throw new UsageError("the password must be one line of 8 to 256 characters");
 }

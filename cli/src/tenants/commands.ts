@@ -1,6 +1,7 @@
 /** `kv tenants`: shows what each tenant uses, and moves, exports or deletes one. */
 import type { KVStoreClient, ShardsResponse } from "@kvcluster/client";
 import { formatBytes, sumTenants } from "@kvcluster/client/health";
+import { deleteTenant, shardsFor, TenantScope } from "@kvcluster/client/tasks";
 import { countOf } from "../backup/display.ts";
 import { toItem } from "../commands/data.ts";
 import { atEachShard } from "../commands/shard-choice.ts";
@@ -10,8 +11,6 @@ import { Progress } from "../output/progress.ts";
 import { type Session, show } from "../session.ts";
 import { assertNamed, parseShard } from "../settings.ts";
 import { write } from "../streams.ts";
-import { deleteKeys, deleteUsers, revokeLeases } from "./delete.ts";
-import { TenantScope } from "./scope.ts";
 
 interface TenantFlags {
   readonly yes?: boolean;
@@ -71,14 +70,9 @@ async function noteNested(session: Session, { nested }: TenantScope, verb: strin
 }
 
 /** Picks the tenant's own shard, or else the smallest one that can be dedicated to it. */
-function chooseShard({ shards }: ShardsResponse, prefix: string): number {
-  const free = shards.filter(
-    (one) => one.number > 0 && one.available && one.phase !== "draining" && !one.dedicatedTo,
-  );
-  const shard =
-    shards.find(({ dedicatedTo }) => dedicatedTo === prefix) ??
-    free.sort((one, other) => one.bytes - other.bytes)[0];
-  if (shard !== undefined) return shard.number;
+function chooseShard(shards: ShardsResponse, prefix: string): number {
+  const [shard] = shardsFor(shards, prefix);
+  if (shard !== undefined) return shard;
   throw new UsageError("no shard is free for the tenant: add one, as in docs/sharding.md");
 }
 
@@ -128,12 +122,6 @@ export async function exportKeys(
   if (leased > 0) await session.note(`keys with a lease left out: ${leased}; see --include-leased`);
 }
 
-/** Lets the balancer use the shard that was dedicated to a prefix. */
-async function releaseShard({ admin }: KVStoreClient, prefix: string): Promise<void> {
-  const own = (await admin.shards()).shards.find(({ dedicatedTo }) => dedicatedTo === prefix);
-  if (own !== undefined) await admin.moveRange({ prefix, shard: own.number });
-}
-
 export async function remove(
   session: Session,
   [name = ""]: readonly string[],
@@ -154,20 +142,9 @@ export async function remove(
   }
   await session.note(`if this is interrupted, run: kv tenants delete --unlisted ${quoted}`);
   const progress = new Progress(session, "deleted");
-  const deleted = { users: users.length, keys: 0, leases: 0 };
-  await session.withClient(async (client) => {
-    await deleteUsers(client, users);
-    // The second pass deletes the writes that were in flight when the users were deleted.
-    for (const range of [...scope.ranges, ...scope.ranges]) {
-      for await (const keys of deleteKeys(client, range)) {
-        deleted.keys += keys;
-        await progress.add(keys, null);
-      }
-    }
-    deleted.leases = await revokeLeases(client, scope);
-    await releaseShard(client, prefix);
-    await client.admin.hideHistory(prefix);
-  });
+  const deleted = await session.withClient((client) =>
+    deleteTenant(client, scope, (keys) => progress.add(keys, null)),
+  );
   await progress.clear();
   const counts = `${countOf(deleted.users, "user")}, ${countOf(deleted.keys, "key")}`;
   await session.print(deleted, `deleted ${counts} and ${countOf(deleted.leases, "lease")}`);

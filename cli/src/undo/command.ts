@@ -2,9 +2,10 @@
 import { randomUUID } from "node:crypto";
 import type { KVStoreClient } from "@kvcluster/client";
 import { pause } from "@kvcluster/client/internal";
+import type { PrefixWriter } from "@kvcluster/client/tasks";
 import type { RestoreTarget } from "@kvcluster/protocol";
 import { countOf } from "../backup/display.ts";
-import { PrefixWriter } from "../backup/prefix-writer.ts";
+import { writerFor } from "../backup/prefix-writer.ts";
 import { archiveUrl, parsePoint, targetOf } from "../backup/source.ts";
 import { withSignal } from "../backup/tool.ts";
 import { ConditionFailedError, NotFoundError } from "../exit-codes.ts";
@@ -153,7 +154,7 @@ async function confirmAndApply(run: Run, plan: DatedPlan): Promise<void> {
     await session.printTable([["ACTION", "KIND", "COUNT", "NAMES"], ...rowsOf(plan)]);
     for (const warning of warnings) await session.printLine(`warning: ${warning}`);
   }
-  const writer = new PrefixWriter(run.client);
+  const writer = writerFor(run.client);
   if (restores.length > 0 && flags.dryRun !== true) {
     const what = `Restore ${countOf(restores.length, "object")} under ${run.prefix}`;
     if (flags.yes !== true) await session.requireConfirmation(`${what} in ${session.clusterName}?`);
