@@ -170,6 +170,21 @@ components:
           type: boolean
           description: Present and true if there are more keys than were counted
       title: ListPage
+    RevisionAtTime:
+      type: object
+      required:
+        - revision
+        - timeMs
+      properties:
+        revision:
+          anyOf:
+            - type: integer
+            - type: "null"
+          description: It may be compacted. Null if the node's record starts later
+        timeMs:
+          type: integer
+          description: When the node had this revision, or else when its record starts, in Unix ms
+      title: RevisionAtTime
     BatchResponse:
       type: object
       required:
@@ -2575,6 +2590,51 @@ components:
           type: string
           maxLength: 256
           description: The tool that manages it. For information only
+        ifUnchanged:
+          type: object
+          required:
+            - name
+            - permissions
+          properties:
+            name:
+              type: string
+            permissions:
+              type: array
+              items:
+                type: object
+                required:
+                  - verbs
+                properties:
+                  key:
+                    type: string
+                    description: The key, when it is UTF-8
+                  keyBase64:
+                    type: string
+                    description: The key in base64, when it is not UTF-8
+                  end:
+                    type: string
+                    description: "Makes it a range up to this key, exclusive. Empty: no bound"
+                  endBase64:
+                    type: string
+                  prefix:
+                    type: boolean
+                    description: If true, the range covers all keys that start with the given key
+                  verbs:
+                    type: array
+                    items:
+                      anyOf:
+                        - type: string
+                          const: read
+                        - type: string
+                          const: write
+                    minItems: 1
+                    maxItems: 2
+                additionalProperties: false
+            managedBy:
+              type: string
+              maxLength: 256
+              description: The tool that manages it. For information only
+          title: RoleInfo
       title: RoleRequest
       additionalProperties: false
     CompactResponse:
@@ -3907,6 +3967,46 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/DeleteResponse"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/revision:
+    get:
+      operationId: getV1Revision
+      summary: Get the last revision that this node saw at or before a time
+      description: Requires a token with any grant.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 0
+          in: query
+          name: timeMs
+          required: false
+          description: In Unix ms. Required
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RevisionAtTime"
         default:
           description: A problem document (RFC 9457)
           content:
@@ -5648,6 +5748,12 @@ paths:
             schema:
               $ref: "#/components/schemas/RoleRequest"
       parameters:
+        - schema:
+            type: boolean
+          in: query
+          name: create
+          required: false
+          description: Fail if the role exists
         - schema:
             type: integer
             minimum: 1

@@ -243,7 +243,7 @@ const accessErrors = {
     status: 409,
     title: "Role exists",
     retryable: false,
-    meaning: "A role with this name already exists. Only etcd's API returns this.",
+    meaning: "A role with this name already exists.",
     action: "Choose another name, or change the existing role.",
   },
   ROLE_NOT_GRANTED: {

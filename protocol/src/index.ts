@@ -149,6 +149,8 @@ export {
   listPageSchema,
   type PutResponse,
   putResponseSchema,
+  type RevisionAtTime,
+  revisionAtTimeSchema,
 } from "./kv.ts";
 export {
   LEASE_TTL_MS_MAX,

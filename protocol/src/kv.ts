@@ -1,6 +1,6 @@
 /** Requests and responses of the key-value routes. Values are base64 (RFC 4648 §4, padded). */
 import Type from "typebox";
-import { count, flag, integer, strict, text } from "./fields.ts";
+import { count, flag, integer, nullable, strict, text } from "./fields.ts";
 import { leaseOfPutField } from "./leases.ts";
 import { type DocumentOf, jsonKey, jsonObject, keyFields } from "./schema.ts";
 
@@ -110,4 +110,17 @@ export type CompactResponse = DocumentOf<typeof compactResponseSchema>;
 export const compactResponseSchema = jsonObject(
   { revision, compactRevision: integer("The oldest revision that can still be read") },
   { title: "CompactResponse" },
+);
+
+/** Response to `GET /v1/revision`. */
+export type RevisionAtTime = DocumentOf<typeof revisionAtTimeSchema>;
+export const revisionAtTimeSchema = jsonObject(
+  {
+    revision: nullable(
+      Type.Integer(),
+      "It may be compacted. Null if the node's record starts later",
+    ),
+    timeMs: integer("When the node had this revision, or else when its record starts, in Unix ms"),
+  },
+  { title: "RevisionAtTime" },
 );

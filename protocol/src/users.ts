@@ -116,15 +116,18 @@ const permission = jsonObject(
 
 const roleFields = { permissions: Type.Array(permission), managedBy };
 
-/** Body of `PUT /v1/roles/{name}`. It replaces the role. */
-export type RoleRequest = DocumentOf<typeof roleRequestSchema>;
-export const roleRequestSchema = jsonObject(roleFields, { title: "RoleRequest", ...strict });
-
 /** A role. Its permissions are sorted by key. */
 export type RoleInfo = DocumentOf<typeof roleInfoSchema>;
 export const roleInfoSchema = jsonObject(
   { name: Type.String(), ...roleFields },
   { title: "RoleInfo" },
+);
+
+/** Body of `PUT /v1/roles/{name}`. It replaces the role. `ifUnchanged` works as for a user. */
+export type RoleRequest = DocumentOf<typeof roleRequestSchema>;
+export const roleRequestSchema = jsonObject(
+  { ...roleFields, ifUnchanged: Type.Optional(roleInfoSchema) },
+  { title: "RoleRequest", ...strict },
 );
 
 /** Response to `GET /v1/roles`, sorted by name. */

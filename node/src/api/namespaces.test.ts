@@ -201,7 +201,7 @@ function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
 }
 
 /** The methods that respond differently in a namespace. Each has its own test below. */
-const DIFFERENT = ["Compact", "POST /v1/compact", "Status", "GET /v1/access"];
+const DIFFERENT = ["Compact", "POST /v1/compact", "Status", "GET /v1/access", "GET /v1/revision"];
 
 /** Removes what differs between any two responses. */
 function comparable(outcome: string): string {

@@ -163,7 +163,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     backup: () => node.backupStats(),
   });
   metrics = made;
-  const stopTicks = startTicks(setup, { metrics, service, saveBindings });
+  const stopTicks = startTicks(setup, { node, metrics, service, saveBindings });
   const servers = await startServers(setup, { service, auth, metrics });
   await node.start();
   service.userSync.start();
@@ -183,14 +183,16 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
 /** Starts the periodic work that belongs to no component. Returns a function that stops it. */
 function startTicks(
   { runtime }: NodeProcessSetup,
-  parts: Pick<ServerParts, "metrics" | "service"> & { saveBindings(): Promise<void> },
+  parts: Pick<ServerParts, "metrics" | "service"> & { node: KvNode; saveBindings(): Promise<void> },
 ): () => void {
-  const { metrics, service, saveBindings } = parts;
+  const { node, metrics, service, saveBindings } = parts;
   const stops = [
     runtime.every(EVENT_LOOP_SAMPLE_MS, () => metrics.eventLoop.sample(runtime.monotonicMs())),
     runtime.every(HISTORY_TICK_MS, () => {
       metrics.keepHistory(Date.now());
       service.monitor.tick();
+      const status = node.replica()?.status();
+      if (status?.ready) service.revisionClock.record(Date.now(), status.state.revision);
       service.tenants.refresh();
       void service.users.saveBindings();
       void saveBindings();

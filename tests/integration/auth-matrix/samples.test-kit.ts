@@ -106,6 +106,7 @@ const samples: Readonly<Record<string, Sample>> = {
     method: "POST",
     url: "/v1/cluster/members/1/drain",
   }),
+  "GET /v1/revision": { verb: "read", request: { method: "GET", url: "/v1/revision?timeMs=1" } },
   "GET /v1/access": { verb: "read", request: { method: "GET", url: "/v1/access" } },
   "GET /v1/access/rules": admin({ method: "GET", url: "/v1/access/rules?verb=write&key=app/a" }),
   "GET /v1/users": admin({ method: "GET", url: "/v1/users" }),
@@ -149,7 +150,7 @@ export function isBoundToKeys(route: RegisteredRoute): boolean {
 
 /** Reports whether a route accepts a token with any verb on any key, as `/v1/access` does. */
 export function isForAnyVerb(route: RegisteredRoute): boolean {
-  return route.url === "/v1/access" || needsNoGrant(route);
+  return ["/v1/access", "/v1/revision"].includes(route.url) || needsNoGrant(route);
 }
 
 /** Reports whether a route accepts any valid token, and filters its response by the grants. */

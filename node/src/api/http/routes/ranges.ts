@@ -6,6 +6,7 @@ import {
   type ListPage,
   listPageSchema,
   prefixEnd,
+  revisionAtTimeSchema,
 } from "@kvcluster/protocol";
 import Type from "typebox";
 import { nextKey } from "../../../kv/index.ts";
@@ -197,7 +198,7 @@ async function respondToDeleteRange({
   return jsonResponse({ revision, deleted: count }, 200, [headers.revision, String(revision)]);
 }
 
-/** The routes of `/v1/kv`. */
+/** The routes of `/v1/kv`, and the one that finds a revision to read at. */
 export const rangeRoutes: readonly Route[] = [
   route({
     method: "GET",
@@ -227,5 +228,23 @@ export const rangeRoutes: readonly Route[] = [
       response: { 200: deleteResponseSchema },
     },
     handler: respondToDeleteRange,
+  }),
+  route({
+    method: "GET",
+    url: "/v1/revision",
+    access: "token",
+    inNamespace: true,
+    mutates: false,
+    schema: {
+      summary: "Get the last revision that this node saw at or before a time",
+      querystring: { timeMs: Type.Integer({ minimum: 0, description: "In Unix ms. Required" }) },
+      response: { 200: revisionAtTimeSchema },
+    },
+    handler: async ({ context, service, query: { timeMs } }) => {
+      // Rejects a token without any permission.
+      service.gate.accessOf(context);
+      if (timeMs === undefined) throw new ApiError("INVALID_PARAMETER", "timeMs is required");
+      return jsonResponse(service.revisionClock.find(timeMs));
+    },
   }),
 ];

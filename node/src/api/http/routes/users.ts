@@ -37,8 +37,8 @@ import { toRange } from "./transactions.ts";
 
 /** Maximum size of a user or a role in a request. */
 const BODY_BYTES_MAX = 256 * 1024;
-/** The JSON elements of a role: a few of its own, and at most eight for each permission. */
-const ROLE_PARTS_MAX = 8 * (1 + PERMISSIONS_PER_ROLE_MAX);
+/** The JSON elements of a role and of `ifUnchanged`: a few, and eight for each permission. */
+const ROLE_PARTS_MAX = 2 * 8 * (1 + PERMISSIONS_PER_ROLE_MAX);
 
 const params = { name: Type.String({ description: "Percent-encoded" }) };
 const deleted: Response = { type: "plain", status: 204, headers: [], body: "" };
@@ -87,13 +87,12 @@ function hashesOf({ passwords }: UserRequest, current: readonly string[]): reado
 }
 
 /**
- * Checks that a user is as its editor has read it, or as an earlier attempt of the edit has left it.
+ * Checks that a user or a role is as its editor has read it, or as an earlier attempt has left it.
  * @throws ApiError CONDITION_FAILED
  */
-function checkUnchanged(current: StoredUser, accepted: readonly UserInfo[]): void {
-  const user = describeUser(current);
-  if (accepted.some((one) => isDeepStrictEqual({ ...one }, user))) return;
-  throw new ApiError("CONDITION_FAILED", "the user has changed since it was read; try again");
+function checkUnchanged<T extends object>(kind: string, current: T, accepted: readonly T[]): void {
+  if (accepted.some((one) => isDeepStrictEqual({ ...one }, current))) return;
+  throw new ApiError("CONDITION_FAILED", `the ${kind} has changed since it was read; try again`);
 }
 
 async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): Promise<Response> {
@@ -110,16 +109,17 @@ async function putUser(call: Call<{ readonly create?: boolean }, UserRequest>): 
       const passwordHashes = hashesOf(body, current?.passwordHashes ?? []);
       const ignoresPasswords = current?.ignoresPasswords === true && passwordHashes.length === 0;
       const user = { name, ...fields, passwordHashes, ignoresPasswords };
-      if (ifUnchanged && current) checkUnchanged(current, [ifUnchanged, describeUser(user)]);
+      if (ifUnchanged && current)
+        checkUnchanged("user", describeUser(current), [ifUnchanged, describeUser(user)]);
       return query.create === true ? withNewUser(before, user) : withUser(before, user);
     },
   });
   return jsonResponse(describeUser(getUser(directory, name)));
 }
 
-async function putRole(call: Call<object, RoleRequest>): Promise<Response> {
-  const { context, service, body } = call;
-  const name = nameOf(call);
+async function putRole(call: Call<{ readonly create?: boolean }, RoleRequest>): Promise<Response> {
+  const { context, service, query } = call;
+  const [name, { ifUnchanged, ...body }] = [nameOf(call), call.body];
   const permissions = body.permissions.map((one, at) => {
     const range = toRange(one, `permissions[${at}]`);
     if (range.end === null && range.start.length === 0)
@@ -129,7 +129,14 @@ async function putRole(call: Call<object, RoleRequest>): Promise<Response> {
   const directory = await service.users.change(context, {
     action: "putRole",
     about: { role: name, ...body },
-    edit: (before) => withRole(before, { name, permissions, managedBy: body.managedBy }),
+    edit: (before) => {
+      if (query.create === true && before.roles.some((one) => one.name === name))
+        throw new ApiError("ROLE_EXISTS", `a role is already named ${JSON.stringify(name)}`);
+      const after = withRole(before, { name, permissions, managedBy: body.managedBy });
+      const roleIn = (all: typeof before): RoleInfo => describeRole(getRole(all, name));
+      if (ifUnchanged) checkUnchanged("role", roleIn(before), [ifUnchanged, roleIn(after)]);
+      return after;
+    },
   });
   return jsonResponse(describeRole(getRole(directory, name)));
 }
@@ -251,6 +258,7 @@ export const userRoutes: readonly Route[] = [
     schema: {
       summary: "Create or replace a role",
       params,
+      querystring: { create: Type.Boolean({ description: "Fail if the role exists" }) },
       body: roleRequestSchema,
       response: { 200: roleInfoSchema },
     },
