@@ -4,7 +4,15 @@
  * in returns to the same page.
  */
 import { KVClientError } from "@kvcluster/client/browser";
-import type { AccessResponse, Grant, SignInIssuer, Verb } from "@kvcluster/protocol";
+import {
+  type AccessResponse,
+  type Grant,
+  type LoginRequest,
+  type LoginResponse,
+  type SignInIssuer,
+  USER_ISSUER,
+  type Verb,
+} from "@kvcluster/protocol";
 import { type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import { messageOf } from "./api/error-message.ts";
 import { fetchJson, onTokenRejected, setToken } from "./api/request.ts";
@@ -48,6 +56,22 @@ export async function signIn(token: string): Promise<void> {
   } catch (error) {
     endSession(messageOf(error));
   }
+}
+
+/** Signs in as one of the store's users. Only the token is kept, and every request renews it. */
+export async function logIn(json: LoginRequest): Promise<void> {
+  try {
+    const { token } = await fetchJson<LoginResponse>("/v1/login", { method: "POST", json });
+    await signIn(token);
+  } catch (error) {
+    endSession(messageOf(error));
+  }
+}
+
+/** Returns the name of the store's user who is signed in, or null for any other token. */
+export function ownUser(): string | null {
+  const access = current.value.type === "signedIn" ? current.value.access : null;
+  return access?.issuer === USER_ISSUER ? access.subject : null;
 }
 
 /**

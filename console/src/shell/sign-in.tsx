@@ -6,7 +6,7 @@ import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { fetchJson } from "../api/request.ts";
 import { HOME } from "../route.ts";
-import { leavingFor, signIn, signInAt } from "../session.ts";
+import { leavingFor, logIn, signIn, signInAt } from "../session.ts";
 import { Brand } from "./header.tsx";
 
 /** Identity providers that the cluster's configuration names. */
@@ -40,6 +40,48 @@ function Issuers(): JSX.Element | null {
   );
 }
 
+function PasswordForm(): JSX.Element {
+  const isBusy = useSignal(false);
+  const submit = async (fields: FormData): Promise<void> => {
+    isBusy.value = true;
+    await logIn({ name: String(fields.get("name")), password: String(fields.get("password")) });
+    isBusy.value = false;
+  };
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        void submit(new FormData(event.currentTarget));
+      }}
+    >
+      <label for="name">User name</label>
+      <input
+        id="name"
+        name="name"
+        class="field"
+        autocomplete="username"
+        autocapitalize="off"
+        required
+      />
+      <label for="password">Password</label>
+      <input
+        id="password"
+        name="password"
+        class="field"
+        type="password"
+        autocomplete="current-password"
+        required
+      />
+      <button type="submit" class="btn primary" disabled={isBusy.value}>
+        {isBusy.value ? "Signing in…" : "Sign in"}
+      </button>
+      {isSecureContext ? null : (
+        <p class="bad">This page doesn’t use HTTPS, so the password is sent unencrypted.</p>
+      )}
+    </form>
+  );
+}
+
 export function SignIn({ why }: { why: string | null }): JSX.Element {
   const token = useSignal("");
   const isBusy = useSignal(false);
@@ -57,6 +99,8 @@ export function SignIn({ why }: { why: string | null }): JSX.Element {
         {why}
       </p>
       <Issuers />
+      <PasswordForm />
+      <p class="or">or</p>
       <form onSubmit={(event) => void submit(event)}>
         <label for="token">Token</label>
         <input
@@ -70,8 +114,8 @@ export function SignIn({ why }: { why: string | null }): JSX.Element {
             token.value = event.currentTarget.value;
           }}
         />
-        <button type="submit" class="btn primary" disabled={isBusy.value}>
-          {isBusy.value ? "Signing in…" : "Sign in"}
+        <button type="submit" class="btn" disabled={isBusy.value}>
+          {isBusy.value ? "Signing in…" : "Use token"}
         </button>
       </form>
       <p class="note">
