@@ -1,8 +1,8 @@
 /**
  * Sends all of the console's requests to a node. It adds the token, enforces a deadline, and turns
- * every rejection into a KVClientError. Never retries a write.
+ * every rejection into a KVClientError. Never repeats a write that may have had an effect.
  */
-import { KVClientError, UnknownOutcomeError } from "@kvcluster/client/browser";
+import { backoffMs, KVClientError, pause, UnknownOutcomeError } from "@kvcluster/client/browser";
 import { headers as names } from "@kvcluster/protocol";
 import { type Signal, signal } from "@preact/signals";
 import { decodeJson, readProblem } from "./decode-response.ts";
@@ -120,5 +120,23 @@ export async function fetchJson<T>(path: string, options: RequestOptions = {}): 
   } catch (error) {
     const what = `${options.method ?? "GET"} ${path.split("?")[0]}`;
     throw toFailure(error, what, options);
+  }
+}
+
+const RETRIES_MAX = 8;
+const backoff = { backoffBaseMs: 250, backoffMaxMs: 3_000, retryAfterMaxMs: 3_000 };
+
+/** Like `fetchJson`, for a step of a long task, which a rate limit or an election shouldn't end. */
+export async function fetchRetrying<T>(path: string, options: RequestOptions = {}): Promise<T> {
+  const { signal = new AbortController().signal } = options;
+  for (let number = 0; ; number += 1) {
+    try {
+      return await fetchJson<T>(path, options);
+    } catch (error) {
+      const isRetryable = error instanceof KVClientError && error.retryable;
+      if (!isRetryable || error instanceof UnknownOutcomeError || number === RETRIES_MAX)
+        throw error;
+    }
+    await pause(backoffMs({ number, retryAfterMs: null }, backoff, Math.random), signal);
   }
 }

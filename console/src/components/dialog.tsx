@@ -4,7 +4,7 @@
  */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect, useId, useRef } from "preact/hooks";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { messageOf } from "../api/error-message.ts";
 
 export interface DialogProps {
@@ -12,11 +12,15 @@ export interface DialogProps {
   /** The dialog's body, which explains what will happen. */
   readonly children: ComponentChildren;
   /** The label of the confirm button, such as `Remove node-3`. If omitted, there is no button. */
-  readonly confirm?: string;
+  readonly confirm?: string | undefined;
+  /** The label of the button that closes the dialog. */
+  readonly dismiss?: string;
   /** Whether the action is destructive. */
   readonly isDangerous?: boolean;
   /** Whether the action can be confirmed. False while a required field is empty. */
   readonly isReady?: boolean;
+  /** Keeps the dialog open after the action, because another one replaces it. */
+  readonly staysOpen?: boolean;
   /**
    * Runs the action. The dialog closes if it succeeds, and otherwise shows the error.
    * @param isOpen false as soon as the user cancels; `onClose` is called a moment later
@@ -31,7 +35,7 @@ export function Dialog(props: DialogProps): JSX.Element {
   const titleId = useId();
   const problem = useSignal<string | null>(null);
   const isBusy = useSignal(false);
-  useEffect(() => dialog.current?.showModal(), []);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (isBusy.value || !isReady) return;
@@ -39,7 +43,7 @@ export function Dialog(props: DialogProps): JSX.Element {
     problem.value = null;
     try {
       await props.onConfirm?.(() => dialog.current?.open === true);
-      dialog.current?.close();
+      if (props.staysOpen !== true) dialog.current?.close();
     } catch (error) {
       problem.value = messageOf(error);
     } finally {
@@ -56,7 +60,7 @@ export function Dialog(props: DialogProps): JSX.Element {
         </p>
         <p class="act">
           <button type="button" class="btn" onClick={() => dialog.current?.close()}>
-            {confirm === undefined ? "Close" : "Cancel"}
+            {props.dismiss ?? (confirm === undefined ? "Close" : "Cancel")}
           </button>
           {confirm === undefined ? null : (
             <button

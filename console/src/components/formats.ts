@@ -16,6 +16,11 @@ export function formatCount(value: number): string {
   return value.toLocaleString("en-US");
 }
 
+/** Formats a count with its noun: `1 key`, `2 keys`. */
+export function countOf(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
 /** Formats milliseconds with a precision that suits their size: `0.4`, `3.1`, `48`. */
 export function formatMs(value: number): string {
   return value < 9.95 ? String(Math.round(value * 10) / 10) : formatCount(Math.round(value));

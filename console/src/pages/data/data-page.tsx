@@ -5,35 +5,21 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { formatCount } from "../../components/formats.ts";
-import { Icon } from "../../components/icon.tsx";
 import { isShortcut } from "../../shell/shortcuts.ts";
 import type { ByteString } from "./byte-string.ts";
 import { DirectoryPane } from "./directory-pane.tsx";
 import { KeyList } from "./key-list.tsx";
 import { KeyPane } from "./key-pane.tsx";
 import { useLevel } from "./level.ts";
-import { currentView, linkTo, mayWriteBelow } from "./links.ts";
+import { currentView, mayWriteBelow } from "./links.ts";
 import { NewKeyDialog } from "./new-key-dialog.tsx";
+import { PastBanner } from "./past.tsx";
 import { PrefixTree } from "./prefix-tree.tsx";
 import type { BrowserView } from "./view.ts";
 
 function paneOf({ key, showsTree }: BrowserView): string {
   if (showsTree === true) return "tree";
   return key === null ? "keys" : "key";
-}
-
-/** A banner which says that a past revision is shown, with a link back to the current one. */
-function PastBanner({ view, at }: { view: BrowserView; at: number }): JSX.Element {
-  return (
-    <p class="past" role="status">
-      <Icon name="clock" />
-      <span>
-        This is revision <b>{formatCount(at)}</b>, not now.
-      </span>
-      <a href={linkTo({ ...view, at: null })}>Back to now</a>
-    </p>
-  );
 }
 
 function NewKeyButton({ prefix }: { prefix: ByteString }): JSX.Element {

@@ -1,43 +1,20 @@
-/** Actions on a whole prefix: view an earlier revision, export and import. */
+/** Actions on a whole prefix: view or restore an earlier revision, export and import. */
 import type { BatchOperation } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { messageOf } from "../../api/error-message.ts";
 import { fetchJson } from "../../api/request.ts";
 import { Dialog } from "../../components/dialog.tsx";
-import { formatBytes, formatCount } from "../../components/formats.ts";
-import { type ByteString, showBytes } from "./byte-string.ts";
-import { download } from "./download.ts";
-import { decodeFile, parseLines, toBatches, toLine } from "./json-lines.ts";
-import { goTo, mayWriteBelow } from "./links.ts";
+import { formatCount } from "../../components/formats.ts";
+import { showBytes } from "./byte-string.ts";
+import { exportKeys, TRANSFER_CHARS_MAX, tooLarge } from "./export-keys.ts";
+import { decodeFile, parseLines, toBatches } from "./json-lines.ts";
+import { mayWrite, mayWriteBelow } from "./links.ts";
 import { listAll } from "./list-all.ts";
+import { Past } from "./past.tsx";
 import { PrefixChanges } from "./prefix-changes.tsx";
+import { RestorePrefix } from "./restore-prefix.tsx";
 import type { BrowserView } from "./view.ts";
-
-/** Maximum size of an export or import. Unlike `kv`, the browser holds it all in memory. */
-const TRANSFER_CHARS_MAX = 64 * 1_024 * 1_024;
-
-function tooLarge(verb: "export" | "import"): Error {
-  return new Error(
-    `This is more than ${formatBytes(TRANSFER_CHARS_MAX)}. Use kv ${verb} in a terminal.`,
-  );
-}
-
-/** Downloads all keys with a prefix, read at one revision. */
-async function exportKeys(prefix: ByteString, at: number | null): Promise<void> {
-  const lines: string[] = [];
-  let chars = 0;
-  for await (const item of listAll(prefix, at)) {
-    const line = toLine(item);
-    lines.push(line);
-    chars += line.length;
-    if (chars > TRANSFER_CHARS_MAX) throw tooLarge("export");
-  }
-  const name = showBytes(prefix)
-    .replace(/[^\w.-]+/g, "-")
-    .replace(/^-|-$/g, "");
-  download(`${name === "" ? "keys" : name}.jsonl`, lines);
-}
 
 async function readFile(file: File): Promise<readonly BatchOperation[]> {
   if (file.size > TRANSFER_CHARS_MAX) throw tooLarge("import");
@@ -117,35 +94,6 @@ function ImportDialog({ onClose }: { onClose: () => void }): JSX.Element {
   );
 }
 
-function Past({ view }: { view: BrowserView }): JSX.Element {
-  const revision = useSignal("");
-  return (
-    <form
-      class="past-form"
-      onSubmit={(event) => {
-        event.preventDefault();
-        goTo({ ...view, at: Number(revision.value) });
-      }}
-    >
-      <label for="as-of">As of revision</label>
-      <input
-        id="as-of"
-        class="field"
-        type="number"
-        min={1}
-        required
-        value={revision.value}
-        onInput={({ currentTarget }) => {
-          revision.value = currentTarget.value;
-        }}
-      />
-      <button type="submit" class="btn">
-        Show
-      </button>
-    </form>
-  );
-}
-
 export function DirectoryPane({ view }: { view: BrowserView }): JSX.Element {
   const { prefix, at } = view;
   const isExporting = useSignal(false);
@@ -155,7 +103,7 @@ export function DirectoryPane({ view }: { view: BrowserView }): JSX.Element {
     isExporting.value = true;
     problem.value = null;
     try {
-      await exportKeys(prefix, at);
+      await exportKeys(prefix, listAll(prefix, at), "export");
     } catch (error) {
       problem.value = messageOf(error);
     } finally {
@@ -167,7 +115,10 @@ export function DirectoryPane({ view }: { view: BrowserView }): JSX.Element {
       <div class="pane-head">
         <h1 class="cut">{prefix === "" ? "All keys" : showBytes(prefix)}</h1>
       </div>
-      <p class="note">Choose a key to see its value and its history.</p>
+      <p class="note">
+        Choose a key to see its value and its history. To restore deleted keys, go to a time before
+        the deletion.
+      </p>
       <Past view={view} />
       <p class="act">
         <button type="button" class="btn" disabled={isExporting.value} onClick={() => void save()}>
@@ -188,6 +139,7 @@ export function DirectoryPane({ view }: { view: BrowserView }): JSX.Element {
       <p class="bad" role="alert">
         {problem}
       </p>
+      {at !== null && mayWrite(prefix) ? <RestorePrefix prefix={prefix} at={at} /> : null}
       {at === null ? null : <PrefixChanges prefix={prefix} at={at} />}
       {isImporting.value ? (
         <ImportDialog
