@@ -57,7 +57,7 @@ test(
     await keepShot(page, "access");
     assert.equal(await page.getByText("At most").count(), 0, "no policy has limits");
     await page.getByRole("button", { name: "New token…" }).click();
-    await page.getByLabel("Prefix").fill("anna's/");
+    await page.getByRole("textbox", { name: "Prefix" }).fill("anna's/");
     await page.getByLabel("Lifetime").fill("15m");
     await page
       .getByText(`--verbs read --ttl 15m --prefix 'anna'\\''s/' --issuer kvcluster`)

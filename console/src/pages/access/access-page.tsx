@@ -4,7 +4,7 @@
  */
 import type { AccessResponse, AccessRules } from "@kvcluster/protocol";
 import type { JSX } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { messageOf } from "../../api/error-message.ts";
 import { usePolled } from "../../api/polled.ts";
 import { clock } from "../../components/countdown.tsx";
@@ -12,8 +12,9 @@ import { formatDuration } from "../../components/formats.ts";
 import { Skeleton } from "../../components/lazy.tsx";
 import { StatusSentence } from "../../components/status-sentence.tsx";
 import { route } from "../../route.ts";
-import { may, session } from "../../session.ts";
+import { may, ownUser, session } from "../../session.ts";
 import { flagPage } from "../../shell/flags.ts";
+import type { Open } from "./changes.tsx";
 import { NewToken } from "./new-token.tsx";
 import { pathOf, questionIn, questionOf, summarize } from "./question.ts";
 import { QuestionForm } from "./question-form.tsx";
@@ -30,9 +31,13 @@ function Facts({ subject, issuer, expiresAt }: AccessResponse): JSX.Element {
       <span>
         Signed in as <b>{subject === "" ? issuer : subject}</b>
       </span>
-      <span>
-        Token expires in <b>{formatDuration(Math.max(0, Date.parse(expiresAt) - clock.value))}</b>
-      </span>
+      {ownUser() !== null ? (
+        <span>The session lasts while it’s in use</span>
+      ) : (
+        <span>
+          Token expires in <b>{formatDuration(Math.max(0, Date.parse(expiresAt) - clock.value))}</b>
+        </span>
+      )}
     </>
   );
 }
@@ -43,6 +48,13 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
   const { value, valuePath, error } = usePolled<AccessRules>(path, REFRESH_MS);
   const isDead = value?.policies.some(({ warning }) => warning !== undefined) === true;
   useEffect(() => flagPage("access", isDead), [isDead]);
+  const [dialog, setDialog] = useState<JSX.Element | null>(null);
+  const [round, setRound] = useState(0);
+  const close = (): void => {
+    setDialog(null);
+    setRound((before) => before + 1);
+  };
+  const open: Open = (Shown) => setDialog(<Shown onClose={close} />);
   if (value === null && error === null) return <Skeleton />;
   const problem = { tone: "bad", sentence: messageOf(error) } as const;
   // Hide the displayed access rules if they're from an earlier query and the new one failed.
@@ -57,14 +69,15 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
       <QuestionForm question={question} />
       {value === null || isOther ? null : (
         <>
-          {valuePath.includes("?") ? null : <UsersAndRoles />}
+          {valuePath.includes("?") ? null : <UsersAndRoles open={open} round={round} />}
           <Policies policies={value.policies} />
           {valuePath.includes("?") ? null : <Quotas quotas={value.quotas} />}
-          {valuePath.includes("?") ? null : <Tenants />}
+          {valuePath.includes("?") ? null : <Tenants open={open} round={round} />}
           <Keys keys={value.keys} isFiltered={valuePath.includes("?")} />
           <NewToken keys={value.keys} />
         </>
       )}
+      {dialog}
     </div>
   );
 }

@@ -86,7 +86,7 @@ export function Policies({ policies }: Pick<AccessRules, "policies">): JSX.Eleme
         <h2>Policies</h2>
         <span class="dim">
           {policies.length > SHOWN_MAX ? `the first ${SHOWN_MAX} of ` : ""}
-          {policies.length}
+          {policies.length}; change them in the policies file or in spec.auth
         </span>
       </div>
       <table class="list">

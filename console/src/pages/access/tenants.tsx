@@ -2,9 +2,15 @@
 import { sumTenants, type TenantTotals } from "@kvcluster/client/health";
 import type { ClusterTenants, ShardsResponse } from "@kvcluster/protocol";
 import type { JSX } from "preact";
+import { useEffect } from "preact/hooks";
 import { usePolled } from "../../api/polled.ts";
 import { fetchJson } from "../../api/request.ts";
+import { useShards } from "../../api/shards.ts";
 import { formatBytes, formatCount } from "../../components/formats.ts";
+import { may } from "../../session.ts";
+import { Actions, type Closable, type SectionProps } from "./changes.tsx";
+import { DeleteTenant, ExportTenant, MoveTenant } from "./tenant-dialogs.tsx";
+import { EditUser } from "./user-dialogs.tsx";
 
 const REFRESH_MS = 10_000;
 
@@ -35,9 +41,27 @@ async function fetchTotals(path: string, options: Parameters<typeof fetchJson>[1
   return { tenants: sumTenants(reports), isComplete };
 }
 
-export function Tenants(): JSX.Element | null {
-  const { value, error } = usePolled<Totals>("/v1/cluster/tenants", REFRESH_MS, fetchTotals);
-  if (value === null || value.tenants.length === 0) return null;
+function dialogsFor(prefix: string, shards: ShardsResponse | null) {
+  return {
+    Export: may("read") && ((props: Closable) => <ExportTenant {...props} prefix={prefix} />),
+    Move:
+      shards !== null &&
+      ((props: Closable) => <MoveTenant {...props} prefix={prefix} shards={shards} />),
+    Delete: may("write") && ((props: Closable) => <DeleteTenant {...props} prefix={prefix} />),
+  };
+}
+
+export function Tenants({ open, round }: SectionProps): JSX.Element | null {
+  const { value, error, refresh } = usePolled<Totals>(
+    "/v1/cluster/tenants",
+    REFRESH_MS,
+    fetchTotals,
+  );
+  const shards = useShards();
+  useEffect(() => {
+    if (round > 0) refresh();
+  }, [round]);
+  if (value === null) return null;
   return (
     <section class="rules">
       <div class="head">
@@ -47,8 +71,15 @@ export function Tenants(): JSX.Element | null {
             ? "requests and rejections count from each node’s start"
             : "some nodes aren’t responding, so these numbers may be too low"}
         </span>
+        <Actions
+          open={open}
+          dialogs={{
+            "Delete by prefix": may("write") && DeleteTenant,
+            "New tenant": (props) => <EditUser {...props} isTenant />,
+          }}
+        />
       </div>
-      <table class="list">
+      <table class="list" hidden={value.tenants.length === 0}>
         <thead>
           <tr>
             <th scope="col">Tenant</th>
@@ -58,6 +89,9 @@ export function Tenants(): JSX.Element | null {
                 {title}
               </th>
             ))}
+            <th scope="col" class="num">
+              Actions
+            </th>
           </tr>
         </thead>
         <tbody>
@@ -72,6 +106,9 @@ export function Tenants(): JSX.Element | null {
                   {usage === null ? "–" : format(usage[unit])}
                 </td>
               ))}
+              <td>
+                <Actions of={`tenant ${name}`} open={open} dialogs={dialogsFor(prefix, shards)} />
+              </td>
             </tr>
           ))}
         </tbody>

@@ -1,8 +1,19 @@
-/** Shows the store's users and roles. `kv users` and `kv roles` change them. */
-import type { Permission, RoleInfo, RoleList, UserInfo, UserList } from "@kvcluster/protocol";
+/** Shows the store's users and roles, with the buttons that change them. */
+import {
+  ROOT_ROLE,
+  type RoleInfo,
+  type RoleList,
+  type UserInfo,
+  type UserList,
+} from "@kvcluster/protocol";
 import type { ComponentChildren, JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { messageOf } from "../../api/error-message.ts";
 import { usePolled } from "../../api/polled.ts";
+import { Field } from "../../components/field.tsx";
+import { Actions, type SectionProps } from "./changes.tsx";
+import { DeleteRole, describePermission, EditRole } from "./role-dialogs.tsx";
+import { DeleteUser, EditUser } from "./user-dialogs.tsx";
 
 const REFRESH_MS = 10_000;
 /** Maximum number of rows in each table. */
@@ -14,11 +25,15 @@ interface TableProps<Item> {
   readonly columns: readonly string[];
   readonly items: readonly Item[];
   readonly cellsOf: (item: Item) => ComponentChildren;
+  readonly create: JSX.Element;
+  readonly actionsOf: (item: Item) => JSX.Element;
 }
 
-function Table<Item extends { name: string }>(props: TableProps<Item>): JSX.Element | null {
-  const { title, columns, items, cellsOf } = props;
-  return items.length === 0 ? null : (
+function Table<Item extends { name: string }>(props: TableProps<Item>): JSX.Element {
+  const { title, columns, cellsOf, create, actionsOf } = props;
+  const [filter, setFilter] = useState("");
+  const items = props.items.filter(({ name }) => name.includes(filter));
+  return (
     <section class="rules">
       <div class="head">
         <h2>{title}</h2>
@@ -26,8 +41,12 @@ function Table<Item extends { name: string }>(props: TableProps<Item>): JSX.Elem
           {items.length > SHOWN_MAX ? `the first ${SHOWN_MAX} of ` : ""}
           {items.length}
         </span>
+        {create}
       </div>
-      <table class="list">
+      {props.items.length > SHOWN_MAX || filter !== "" ? (
+        <Field label="Filter by name" value={filter} onChange={setFilter} />
+      ) : null}
+      <table class="list" hidden={items.length === 0}>
         <thead>
           <tr>
             {columns.map((column) => (
@@ -35,6 +54,9 @@ function Table<Item extends { name: string }>(props: TableProps<Item>): JSX.Elem
                 {column}
               </th>
             ))}
+            <th scope="col" class="num">
+              Actions
+            </th>
           </tr>
         </thead>
         <tbody>
@@ -42,6 +64,7 @@ function Table<Item extends { name: string }>(props: TableProps<Item>): JSX.Elem
             <tr key={item.name}>
               <td class="name">{item.name}</td>
               {cellsOf(item)}
+              <td>{actionsOf(item)}</td>
             </tr>
           ))}
         </tbody>
@@ -63,37 +86,24 @@ function userCells({ roles, passwordIds, namespace, managedBy }: UserInfo): JSX.
   );
 }
 
-function keysOf({ key = "", keyBase64, end, endBase64, prefix }: Permission): JSX.Element {
-  const first = keyBase64 === undefined ? key : `base64:${keyBase64}`;
-  const last = endBase64 === undefined ? end : `base64:${endBase64}`;
-  if (first === "" && (prefix === true || last === "")) return <>all keys</>;
-  if (prefix === true) return <code>{first}</code>;
-  return (
-    <>
-      {last === undefined ? "only the key" : "the keys from"} <code>{first}</code>
-      {last ? " to " : null}
-      {last ? <code>{last}</code> : null}
-    </>
-  );
-}
-
 function roleCells({ permissions }: RoleInfo): JSX.Element {
   return (
     <td>
       <ul class="grants">
         {permissions.map((permission) => (
-          <li key={JSON.stringify(permission)}>
-            {permission.verbs.join(", ")} on {keysOf(permission)}
-          </li>
+          <li key={JSON.stringify(permission)}>{describePermission(permission)}</li>
         ))}
       </ul>
     </td>
   );
 }
 
-export function UsersAndRoles(): JSX.Element {
+export function UsersAndRoles({ open, round }: SectionProps): JSX.Element {
   const users = usePolled<UserList>("/v1/users", REFRESH_MS);
   const roles = usePolled<RoleList>("/v1/roles", REFRESH_MS);
+  useEffect(() => {
+    if (round > 0) for (const list of [users, roles]) list.refresh();
+  }, [round]);
   const error = users.error ?? roles.error;
   return (
     <>
@@ -103,12 +113,34 @@ export function UsersAndRoles(): JSX.Element {
         columns={["User", "Roles", "Password", "Namespace"]}
         items={users.value?.users ?? []}
         cellsOf={userCells}
+        create={<Actions open={open} dialogs={{ "New user": EditUser }} />}
+        actionsOf={(user) => (
+          <Actions
+            of={`user ${user.name}`}
+            open={open}
+            dialogs={{
+              Edit: (props) => <EditUser {...props} user={user} />,
+              Delete: (props) => <DeleteUser {...props} name={user.name} />,
+            }}
+          />
+        )}
       />
       <Table
         title="Roles"
         columns={["Role", "Permissions"]}
         items={roles.value?.roles ?? []}
         cellsOf={roleCells}
+        create={<Actions open={open} dialogs={{ "New role": EditRole }} />}
+        actionsOf={(role) => (
+          <Actions
+            of={`role ${role.name}`}
+            open={open}
+            dialogs={{
+              Edit: role.name !== ROOT_ROLE && ((props) => <EditRole {...props} role={role} />),
+              Delete: (props) => <DeleteRole {...props} name={role.name} />,
+            }}
+          />
+        )}
       />
     </>
   );
