@@ -7,7 +7,6 @@ import { addCanICommand } from "./commands/can-i.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addContextCommands } from "./commands/context.ts";
 import { addDataCommands } from "./commands/data.ts";
-import { addDiagnosticCommands } from "./commands/diagnostics.ts";
 import { addEditCommand } from "./commands/edit.ts";
 import { addEncryptionCommands, addWrapKeysCommand } from "./commands/encryption.ts";
 import { addInspectCommands } from "./commands/inspect.ts";
@@ -17,18 +16,19 @@ import {
   addBenchCommand,
   addCheckCommand,
   addCopyEtcdCommand,
+  addDiagnosticCommands,
   addPeerCertsCommand,
   addRolesCommands,
   addShardsCommands,
   addShellCommand,
   addTenantsCommands,
+  addTopCommand,
   addUsersCommands,
 } from "./commands/lazy.ts";
 import { addLeaseCommands } from "./commands/lease.ts";
 import { addLockCommands, assertSeparated } from "./commands/lock.ts";
 import { addSnapshotCommands } from "./commands/snapshot.ts";
 import { addTokenCommand } from "./commands/token.ts";
-import { addTopCommand } from "./commands/top.ts";
 import { EXIT_CODES_HELP, exitCodeOf, exitCodes, ToolError, UsageError } from "./exit-codes.ts";
 import { version } from "./installed.ts";
 import { addLoginCommands } from "./login/command.ts";

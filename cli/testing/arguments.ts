@@ -118,6 +118,8 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   ],
   "can-i": [[slot("name", "read"), key]],
   top: [["--interval", slot("name", "1s"), "--count", count]],
+  "log-level": [[slot("name", "debug"), "--for", slot("name", "1m")]],
+  profile: [[slot("name", "n1"), "--duration", slot("name", "1s")]],
   shards: [[]],
   "shards which": [[key]],
   "shards hints": [[], ["--clear"]],

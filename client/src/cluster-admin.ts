@@ -482,6 +482,7 @@ export class ClusterAdmin {
     member: MemberRef,
     options: ShardOptions & { readonly durationMs: number },
   ): Promise<Uint8Array> {
+    callOptionsOf(options, { durationMs: durationRule, shard: shardRule });
     const { durationMs, ...rest } = options;
     check("durationMs", durationMs, durationRule);
     const path = `${memberPath(member)}/profile?duration=${durationMs}`;

@@ -46,6 +46,7 @@ const groups: readonly Group[] = [
       "operations/archive.md",
       "operations/archive-kubernetes.md",
       "operations/archive-buckets.md",
+      "slow-requests.md",
       "operations/undo.md",
       "operations/recovery.md",
       "operations/encryption-keys.md",

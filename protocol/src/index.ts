@@ -187,7 +187,6 @@ export {
   type StoreLoad,
   storeLoadSchema,
   type Usage,
-  workOf,
 } from "./load.ts";
 export {
   type ClusterHistory,
@@ -306,3 +305,4 @@ export {
   WATCH_GROUPS_MAX,
   type WatchGroup,
 } from "./watch-stats.ts";
+export { workOf } from "./work.ts";

@@ -123,11 +123,6 @@ export const storeLoadSchema = jsonObject(
   { title: "StoreLoad" },
 );
 
-/** Estimates the work for some requests, in units of one small request. */
-export function workOf({ requests, bytes, rows }: Pick<Usage, "requests" | "bytes" | "rows">) {
-  return requests + bytes / 8192 + rows / 32;
-}
-
 /** The levels of a node's log, the most detailed first. */
 export const logLevels = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
 

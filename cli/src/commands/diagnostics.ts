@@ -1,13 +1,13 @@
 /** `kv log-level` and `kv profile`: a closer look at running nodes. */
+
 import { writeFile } from "node:fs/promises";
 import type { KVStoreClient, ShardOptions } from "@kvcluster/client";
-import type { Command } from "commander";
+import { logLevels } from "@kvcluster/protocol";
 import { UsageError } from "../exit-codes.ts";
-import { actionOf, type Session } from "../session.ts";
+import type { Session } from "../session.ts";
 import { parseDuration } from "../settings.ts";
-import type { CliStreams } from "../streams.ts";
 import { messageOf } from "./cluster.ts";
-import { givenShard, isSharded, SHARD_OPTION, shardOf } from "./shard-choice.ts";
+import { givenShard, isSharded, shardOf } from "./shard-choice.ts";
 
 /** Returns a member's shard, or without a member all shards. */
 async function shardsOf(client: KVStoreClient, member?: string): Promise<readonly ShardOptions[]> {
@@ -16,12 +16,11 @@ async function shardsOf(client: KVStoreClient, member?: string): Promise<readonl
   return (await client.admin.shards()).shards.map(({ number }) => ({ shard: number }));
 }
 
-async function setLogLevel(
+export async function setLogLevel(
   session: Session,
   [given, member]: readonly string[],
   flags: { readonly for: string },
 ): Promise<void> {
-  const { logLevels } = await import("@kvcluster/protocol");
   const level = logLevels.find((one) => one === given);
   if (level === undefined) throw new UsageError(`the level must be one of ${logLevels.join(", ")}`);
   const durationMs = 1000 * parseDuration(flags.for, "--for");
@@ -45,33 +44,17 @@ async function setLogLevel(
   throw new Error(silent.map(({ name, why }) => `${name} didn't confirm: ${why}`).join("; "));
 }
 
-async function saveProfile(
+export async function saveProfile(
   session: Session,
   [member = "", file = `${member}.cpuprofile`]: readonly string[],
   flags: { readonly duration: string },
 ): Promise<void> {
   const durationMs = 1000 * parseDuration(flags.duration, "--duration");
+  if (member === "") throw new UsageError("name a member");
   const profile = await session.withClient(async (client) => {
     const at = givenShard(session) ?? (await shardOf(client, member));
     return await client.admin.profile(member, { ...at, durationMs });
   });
   await writeFile(file, profile);
   await session.print({ file }, `Wrote ${file}. Chrome's DevTools and speedscope open it.`, file);
-}
-
-export function addDiagnosticCommands(program: Command, streams: CliStreams): void {
-  program
-    .command("log-level <level> [member]")
-    .description("change the log level of all members, or of one, without a restart")
-    .option("--for <time>", "time after which the configured level applies again", "15m")
-    .option(...SHARD_OPTION)
-    .addHelpText("after", "\nExample:\n  kv log-level debug node-2 --for 5m")
-    .action(actionOf(streams, setLogLevel));
-  program
-    .command("profile <member> [file]")
-    .description("take a CPU profile of a running member")
-    .option("--duration <time>", "time to profile, at most 30s", "5s")
-    .option(...SHARD_OPTION)
-    .addHelpText("after", "\nExample:\n  kv profile node-2 --duration 10s")
-    .action(actionOf(streams, saveProfile));
 }

@@ -2,10 +2,12 @@
  * Declares the larger commands whose code is loaded only when they run, so that `kv get` and
  * `kv --help` start faster.
  */
+
 import type { Command } from "commander";
 import { actionOf, type Task } from "../session.ts";
 import type { ShellOptions } from "../shell/shell.ts";
 import type { CliStreams } from "../streams.ts";
+import { SHARD_OPTION } from "./shard-choice.ts";
 
 export function lazily<Flags>(load: () => Promise<Task<Flags>>): Task<Flags> {
   return async (...args) => await (await load())(...args);
@@ -260,4 +262,49 @@ export function addTenantsCommands(program: Command, streams: CliStreams): void 
     .option("--yes", "don't ask for confirmation")
     .option("--unlisted", "<name> is the prefix of a tenant that has no user or policy anymore")
     .action(run("remove"));
+}
+
+export function addDiagnosticCommands(program: Command, streams: CliStreams): void {
+  program
+    .command("log-level <level> [member]")
+    .description("change the log level of all members, or of one, without a restart")
+    .option("--for <time>", "time after which the configured level applies again", "15m")
+    .option(...SHARD_OPTION)
+    .addHelpText("after", "\nExample:\n  kv log-level debug node-2 --for 5m")
+    .action(
+      actionOf(
+        streams,
+        lazily(async () => (await import("./diagnostics.ts")).setLogLevel),
+      ),
+    );
+  program
+    .command("profile <member> [file]")
+    .description("take a CPU profile of a running member")
+    .option("--duration <time>", "time to profile, at most 30s", "5s")
+    .option(...SHARD_OPTION)
+    .addHelpText("after", "\nExample:\n  kv profile node-2 --duration 10s")
+    .action(
+      actionOf(
+        streams,
+        lazily(async () => (await import("./diagnostics.ts")).saveProfile),
+      ),
+    );
+}
+
+export function addTopCommand(program: Command, streams: CliStreams): void {
+  program
+    .command("top")
+    .description("show the members, the busiest clients and keys, and slow requests, until Ctrl-C")
+    .option("--by <order>", "sort by time, requests, bytes or rows", "time")
+    .option("--limit <n>", "rows in each table", "5")
+    .option("--interval <time>", "time between updates: 2s, 1m", "2s")
+    .option("--count <n>", "stop after n updates")
+    .option(...SHARD_OPTION)
+    .addHelpText("after", "\nExample:\n  kv top --by bytes --count 1")
+    .action(
+      actionOf(
+        streams,
+        lazily(async () => (await import("./top.ts")).top),
+      ),
+    );
 }

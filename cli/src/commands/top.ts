@@ -1,17 +1,22 @@
 /** `kv top`: shows the members and who causes their load, and refreshes that until Ctrl-C. */
 
 import type { ShardOptions } from "@kvcluster/client";
-import type { LoadOrder } from "@kvcluster/client/health";
+import {
+  findSlowness,
+  formatBytes,
+  type LoadOrder,
+  loadOrders,
+  summarizeLoad,
+} from "@kvcluster/client/health";
 import { pause } from "@kvcluster/client/internal";
 import type { ClusterStatus, NodeStatus, StoreLoad } from "@kvcluster/protocol";
-import type { Command } from "commander";
 import { codeOf, UsageError } from "../exit-codes.ts";
-import { actionOf, type Session } from "../session.ts";
+import { loadTables, printable, resourceTable } from "../output/load-tables.ts";
+import type { Session } from "../session.ts";
 import { parseCount, parseDuration } from "../settings.ts";
-import type { CliStreams } from "../streams.ts";
 import { messageOf } from "./cluster.ts";
 import { withStops } from "./lock.ts";
-import { givenShard, isSharded, SHARD_OPTION } from "./shard-choice.ts";
+import { givenShard, isSharded } from "./shard-choice.ts";
 
 export interface Sample {
   readonly atMs: number;
@@ -65,7 +70,6 @@ async function printMembers(session: Session, before: Sample | null, now: Sample
   const { shard } = cluster;
   const { revision, commitIndex, term } = cluster.node;
   const leader = cluster.leader?.name ?? null;
-  const { formatBytes } = await import("@kvcluster/client/health");
   await session.printFields([
     ...(shard === undefined ? [] : [["shard", String(shard)]]),
     ["leader", leader ?? session.paint("red", "none"), "term", String(term)],
@@ -93,8 +97,6 @@ interface Screen {
 }
 
 async function print(session: Session, { before, now, report, by, limit }: Screen): Promise<void> {
-  const { findSlowness, summarizeLoad } = await import("@kvcluster/client/health");
-  const { loadTables, printable, resourceTable } = await import("../output/load-tables.ts");
   const load = { ...summarizeLoad(report.members, by), silent: report.silent };
   if (session.wantsDocuments)
     return await session.printDocument({ ...(now && documentOf(before, now)), load });
@@ -134,12 +136,15 @@ interface TopFlags {
   readonly limit: string;
 }
 
-async function top(session: Session, _words: readonly string[], flags: TopFlags): Promise<void> {
+export async function top(
+  session: Session,
+  _words: readonly string[],
+  flags: TopFlags,
+): Promise<void> {
   const intervalMs = parseDuration(flags.interval, "--interval") * 1_000;
   const { count } = flags;
   const rounds = count === undefined ? Number.POSITIVE_INFINITY : parseCount(count, "--count");
   const limit = parseCount(flags.limit, "--limit");
-  const { loadOrders } = await import("@kvcluster/client/health");
   const by = loadOrders.find((one) => one === flags.by);
   if (by === undefined) throw new UsageError(`--by must be one of ${loadOrders.join(", ")}`);
   const at = await chooseShard(session);
@@ -158,17 +163,4 @@ async function top(session: Session, _words: readonly string[], flags: TopFlags)
       await pause(intervalMs, signal);
     }
   });
-}
-
-export function addTopCommand(program: Command, streams: CliStreams): void {
-  program
-    .command("top")
-    .description("show the members, the busiest clients and keys, and slow requests, until Ctrl-C")
-    .option("--by <order>", "sort by time, requests, bytes or rows", "time")
-    .option("--limit <n>", "rows in each table", "5")
-    .option("--interval <time>", "time between updates: 2s, 1m", "2s")
-    .option("--count <n>", "stop after n updates")
-    .option(...SHARD_OPTION)
-    .addHelpText("after", "\nExample:\n  kv top --by bytes --count 1")
-    .action(actionOf(streams, top));
 }

@@ -25,7 +25,7 @@ function Nowhere({ sentence }: { sentence: string }): JSX.Element {
 
 function Content({ page }: { page: Page | undefined }): JSX.Element {
   if (page === undefined) return <Nowhere sentence="There is no page with this address" />;
-  if (page.needs !== null && !may(page.needs)) {
+  if (page.needs !== null && !may(page.needs) && !offeredPages().includes(page)) {
     return <Nowhere sentence={`Your token lacks “${page.needs}”, which ${page.title} needs`} />;
   }
   return <page.Shown />;

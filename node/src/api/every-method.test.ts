@@ -138,6 +138,7 @@ test("clients without permissions can call only what docs/security.md lists for 
       "GET /v1/access",
       "GET /v1/leases",
       "GET /v1/leases/{id}",
+      "GET /v1/load",
       "GET /v1/revision",
     ],
     ...["LeaseKeepAlive", "LeaseLeases", "LeaseTimeToLive", "MemberList"],

@@ -201,7 +201,14 @@ function samplesAt(at: number): Readonly<Record<string, readonly Sample[]>> {
 }
 
 /** The methods that respond differently in a namespace. Each has its own test below. */
-const DIFFERENT = ["Compact", "POST /v1/compact", "Status", "GET /v1/access", "GET /v1/revision"];
+const DIFFERENT = [
+  "Compact",
+  "POST /v1/compact",
+  "Status",
+  "GET /v1/access",
+  "GET /v1/revision",
+  "GET /v1/load",
+];
 
 /** Removes what differs between any two responses. */
 function comparable(outcome: string): string {

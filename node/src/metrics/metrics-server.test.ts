@@ -28,7 +28,7 @@ async function start(render?: () => Promise<string>): Promise<Running> {
   const server = await startMetricsServer({
     host: "127.0.0.1",
     port: 0,
-    page: { contentType: metrics.contentType, render: render ?? metrics.render },
+    page: { contentType: metrics.contentType, render: render ?? (() => metrics.render()) },
     health,
     onError: (error) => errors.push(error),
   });

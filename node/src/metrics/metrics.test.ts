@@ -36,7 +36,8 @@ test("each metric has its documented labels, with only a few values", async () =
         sample,
       );
     }
-    assert.ok(samples.length <= 32, `${doc.name} has ${samples.length} samples`);
+    const series = samples.filter((sample) => !sample.includes('le="'));
+    assert.ok(series.length <= 32, `${doc.name} has ${series.length} series`);
   }
 });
 

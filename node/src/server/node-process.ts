@@ -191,6 +191,7 @@ function startTicks(
     runtime.every(HISTORY_TICK_MS, () => {
       metrics.keepHistory(Date.now());
       service.monitor.tick();
+      if (service.userSync.isValid) service.diagnostics.forgetDeletedTenants();
       const status = node.replica()?.status();
       if (status?.ready) service.revisionClock.record(Date.now(), status.state.revision);
       service.tenants.refresh();

@@ -255,7 +255,9 @@ test("every route rejects a token whose grants are only for adjacent prefixes", 
 
 test("the admin verb on a prefix doesn't grant administration of the cluster", async () => {
   await using matrix = await makeMatrix();
-  const token = tokenFor([{ prefix: "a", verbs: ["read", "write", "admin"] }]);
+  const token = tokenFor(
+    ["a", "b"].map((prefix) => ({ prefix, verbs: ["read", "write", "admin"] })),
+  );
   const routes = matrix.routes.filter((one) => !isPublic(one));
   const adminRoutes = routes.filter((route) => sampleOf(route).verb === "admin");
   assert.ok(adminRoutes.length > 10);

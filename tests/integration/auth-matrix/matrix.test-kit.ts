@@ -2,6 +2,7 @@
  * Runs the real server, with real token checks, over an in-memory state machine. It records every
  * route that fastify registers, and sends each a request that only access control could reject.
  */
+
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Grant, Verb } from "@kvcluster/protocol";
 import type { FastifyInstance, InjectOptions, LightMyRequestResponse } from "fastify";
@@ -11,6 +12,7 @@ import type { ApiServer } from "../../../node/src/api/http/http-server.ts";
 import { openAuth } from "../../../node/src/auth/index.ts";
 import { type Config, loadConfig } from "../../../node/src/config/index.ts";
 import { realRuntime } from "../../../node/src/runtime/index.ts";
+import { takeProfile } from "../../../node/src/server/profiler.ts";
 import { Service } from "../../../node/src/service/index.ts";
 import {
   AUDIENCE,
@@ -157,6 +159,7 @@ export async function makeMatrix(): Promise<Matrix> {
   const routes: RegisteredRoute[] = [];
   const stopWatching = watchRoutes(routes);
   const service = new Service({
+    probe: { resources: () => undefined as never, profile: () => takeProfile(1) },
     runtime: realRuntime,
     history: noHistory,
     node,

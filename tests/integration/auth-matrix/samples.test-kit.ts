@@ -106,6 +106,16 @@ const samples: Readonly<Record<string, Sample>> = {
     method: "POST",
     url: "/v1/cluster/members/1/drain",
   }),
+  "GET /v1/load": admin({ method: "GET", url: "/v1/load" }),
+  "PUT /v1/cluster/log-level": admin({
+    method: "PUT",
+    url: "/v1/cluster/log-level",
+    payload: { level: "debug", durationMs: 1 },
+  }),
+  "GET /v1/cluster/members/:id/profile": admin({
+    method: "GET",
+    url: "/v1/cluster/members/1/profile",
+  }),
   "GET /v1/revision": { verb: "read", request: { method: "GET", url: "/v1/revision?timeMs=1" } },
   "GET /v1/access": { verb: "read", request: { method: "GET", url: "/v1/access" } },
   "GET /v1/access/rules": admin({ method: "GET", url: "/v1/access/rules?verb=write&key=app/a" }),

@@ -1,45 +1,58 @@
 /**
- * Captures the pages that the README shows, of three real nodes under a light load, into
+ * Captures the pages that the README shows, of three real nodes under load, into
  * docs/images/.
  */
+
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { shareCluster } from "../harness/cluster.test-kit.ts";
+import { fill, runLoad } from "../slowness/clients.test-kit.ts";
 import { tokenFor, visit } from "./browser.test-kit.ts";
 import { fillStore, visitData } from "./data.test-kit.ts";
 
 const DIRECTORY = "docs/images";
-/** How long the load runs to fill the charts, which show at least five minutes. */
-const LOAD_MS = 300_000;
-const READS_PER_WRITE = 4;
+const PODS = "/registry/pods/shop/";
 
-/** Runs one client for each node, with random pauses between its requests. */
-async function load(cluster: TestCluster, signal: AbortSignal): Promise<void> {
-  const one = async (client: ReturnType<TestCluster["at"]>): Promise<void> => {
-    for (let count = 0; !signal.aborted; count += 1) {
-      await client.put("services/cart/10.0.0.1:8080", String(count));
-      for (let read = 0; read < READS_PER_WRITE; read += 1) await client.get("config/app");
-      await setTimeout(30);
-    }
-  };
-  await Promise.all(cluster.nodes.map((node) => one(cluster.at(node))));
-}
-
-const scenario = shareCluster();
+const scenario = shareCluster({ servesEtcd: true });
 
 test(
   "the console's pages are captured as screenshots for the README",
   scenario(async (cluster, t) => {
     await fillStore(cluster);
-    const [first] = cluster.nodes;
-    if (first === undefined) throw new Error("the cluster has no node");
-    await load(cluster, AbortSignal.timeout(LOAD_MS));
-    const page = await visit(t, { address: first.clientAddress, token: await tokenFor(cluster) });
-    await page.getByRole("img", { name: /^Requests/ }).waitFor();
-    await page.screenshot({ path: `${DIRECTORY}/console-cluster.png` });
     const query = "key=flags/checkout/express-pay";
     const data = await visitData(t, cluster, { query, theme: "dark" });
     await data.getByRole("region", { name: "Value" }).getByText('"PAY-2841"').waitFor();
     await data.screenshot({ path: `${DIRECTORY}/console-data.png` });
+
+    await fill(cluster, PODS);
+    const steady = (subject: string, prefix: string, keys: number) =>
+      runLoad(cluster, {
+        api: "etcd",
+        subject,
+        loops: 1,
+        step: (client, count) =>
+          client.update(`${prefix}${count % keys}`).then(() => setTimeout(30)),
+      });
+    await using _nodes = steady("kube-apiserver", "/registry/leases/kube-node-lease/node-", 50);
+    await using _carts = steady("checkout", "carts/", 9);
+    const node = cluster.node("node-3");
+    await using _lists = runLoad(cluster, {
+      api: "etcd",
+      subject: "cost-report",
+      loops: 8,
+      nodes: [node],
+      step: (client) => client.list(PODS),
+    });
+    const page = await visit(t, {
+      address: node.clientAddress,
+      path: "/console/load",
+      token: await tokenFor(cluster),
+    });
+    await page.getByRole("heading", { level: 1, name: /cost-report/ }).waitFor();
+    await page
+      .getByText("tests", { exact: true })
+      .first()
+      .waitFor({ state: "detached", timeout: 60_000 });
+    await page.screenshot({ path: `${DIRECTORY}/console-load.png` });
   }),
 );

@@ -218,7 +218,7 @@ export const onAnyNode: Operations = {
     assert.deepEqual(await client.http(`GET /v1/shards/locate?key=${own}`), { shard }),
   ...Object.fromEntries(
     ["v1/access", "v1/access/rules", "v1/cluster/watches", "v1/maintenance/hash"]
-      .concat(["v1/revision?timeMs=1", "livez", "startupz", "readyz"])
+      .concat(["v1/revision?timeMs=1", "v1/load", "livez", "startupz", "readyz"])
       .map((path) => [path, ({ client }: Site) => client.http(`GET /${path}`)]),
   ),
   ...Object.fromEntries(

@@ -48,9 +48,9 @@ function etcdClient(node: TestNode, token: string): Client {
       const compare = [changedAt(key, (await get(key)).kvs[0]?.modRevision ?? 0n)];
       await client.call("Txn", {
         compare,
-        success: [{ requestPut: putOf(key, value) }],
+        success: [{ request: { $case: "requestPut", value: putOf(key, value) } }],
         failure: [],
-      } as never);
+      });
     },
     close: () => client[Symbol.dispose](),
   };

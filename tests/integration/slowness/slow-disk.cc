@@ -18,3 +18,7 @@ extern "C" ssize_t pwrite64(int file, const void* bytes, size_t size, off64_t of
   iovec chunk = {const_cast<void*>(bytes), size};
   return pwritev64(file, &chunk, 1, offset);
 }
+
+extern "C" ssize_t pwrite(int file, const void* bytes, size_t size, off_t offset) {
+  return pwrite64(file, bytes, size, offset);
+}

@@ -167,6 +167,13 @@ export class Diagnostics {
     return await this.#gate.recordDelegated(context, { entry, act });
   }
 
+  /** Keeps a new tenant from seeing the keys of a deleted one that had the same prefix. */
+  forgetDeletedTenants(): void {
+    const deletedAt = this.#options.authorizer.historyFloors().at(-1)?.revision ?? 0;
+    if (deletedAt > this.#deletedAt) this.#options.monitor.clear();
+    this.#deletedAt = Math.max(deletedAt, this.#deletedAt);
+  }
+
   #memberOf(context: Context, idOrName: string): ReturnType<typeof findMember> {
     return findMember(this.#gate.replicaForAdmin(context).status().raft, idOrName);
   }
@@ -194,7 +201,7 @@ export class Diagnostics {
 
   #describe(name: string, view: LoadView): MemberLoad {
     const { config, monitor, watches, probe } = this.#options;
-    if (view.tenant !== null) this.#forgetDeletedTenants();
+    if (view.tenant !== null) this.forgetDeletedTenants();
     const resources = view.tenant === null && probe?.resources();
     const groups = watches.groups({
       includes: (identity) => isVisibleIn(view, { tenant: monitor.tenantOf(identity) }),
@@ -207,13 +214,6 @@ export class Diagnostics {
       watches: groups.slice(0, REPORTED_WATCHES),
       ...(resources && { resources }),
     };
-  }
-
-  /** Keeps a new tenant from seeing the keys of a deleted one that had the same prefix. */
-  #forgetDeletedTenants(): void {
-    const deletedAt = this.#options.authorizer.historyFloors().at(-1)?.revision ?? 0;
-    if (deletedAt > this.#deletedAt) this.#options.monitor.clear();
-    this.#deletedAt = Math.max(deletedAt, this.#deletedAt);
   }
 
   #changeLogLevel({ level, durationMs }: LogLevelBody): void {

@@ -232,6 +232,7 @@ export const rangeRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/revision",
+    kind: "admin",
     access: "token",
     inNamespace: true,
     mutates: false,

@@ -129,10 +129,30 @@ function shards(of: Series, all: Series): Row {
   };
 }
 
-function requests(of: Series): Row {
-  const byKind = of("kvcluster_request_duration_seconds_bucket", 'kind!~"stream|admin"');
+function slowRequests(of: Series): Row {
   const timed = routeMatcher([...readRoutes, ...writeRoutes]);
   const byRoute = of("kvcluster_http_request_duration_seconds_bucket", timed);
+  return {
+    title: "Slow requests",
+    panels: [
+      seconds("Request duration by method, p99", "Without streams and admin requests.", [
+        { expression: quantile(0.99, "method, route", byRoute), legend: "{{method}} {{route}}" },
+      ]),
+      perSecond("Slow requests", "The nodes log them, and kv top shows them.", [
+        perPod(rate(of("kvcluster_slow_requests_total"))),
+      ]),
+      share("Waiting for a processor", "Time in which a node had work, but couldn't run.", [
+        perPod(rate(of("kvcluster_cpu_wait_seconds_total"))),
+      ]),
+      share("RocksDB's write stalls", "Time in which writes waited for compactions.", [
+        perPod(rate(of("kvcluster_rocksdb_write_stall_seconds_total"))),
+      ]),
+    ],
+  };
+}
+
+function requests(of: Series): Row {
+  const byKind = of("kvcluster_request_duration_seconds_bucket", 'kind!~"stream|admin"');
   return {
     title: "Requests",
     panels: [
@@ -144,18 +164,6 @@ function requests(of: Series): Row {
       ]),
       seconds("Request duration, p99", "All APIs by kind, without streams and admin requests.", [
         { expression: quantile(0.99, "kind", byKind), legend: "{{kind}}" },
-      ]),
-      seconds("Request duration by method, p99", "The same requests, by method.", [
-        { expression: quantile(0.99, "method, route", byRoute), legend: "{{method}} {{route}}" },
-      ]),
-      perSecond("Slow requests", "The nodes log them, and kv top shows them.", [
-        perPod(rate(of("kvcluster_slow_requests_total"))),
-      ]),
-      share("Waiting for a processor", "Time in which a node had work, but couldn't run.", [
-        perPod(rate(of("kvcluster_cpu_wait_seconds_total"))),
-      ]),
-      share("RocksDB's write stalls", "Time in which writes waited for compactions.", [
-        perPod(rate(of("kvcluster_rocksdb_write_stall_seconds_total"))),
       ]),
       count("Proposals", "Accepted and failed proposals per second.", [
         {
@@ -285,6 +293,7 @@ function dashboardRows(cluster: KVCluster): readonly Row[] {
     health(cluster, of),
     ...(hasSharding(cluster) ? [shards(of, joinedSeriesOf(cluster))] : []),
     requests(of),
+    slowRequests(of),
     // Show the leases of shard 0 only, because the other shards hold copies of the same leases.
     leases(shardSeriesOf(cluster, "|0")),
     consensus(of),
