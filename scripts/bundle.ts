@@ -67,6 +67,18 @@ const withoutFastifyExtras: Plugin = {
   },
 };
 
+/** Bundles grpc-js with OpenTelemetry's gRPC exporter, which hides its `require` from bundlers. */
+const withExporterGrpc: Plugin = {
+  name: "with-exporter-grpc",
+  setup({ onLoad }) {
+    onLoad({ filter: /otlp-grpc-exporter-base\/.*\.mjs$/ }, ({ path }) => ({
+      contents: readFileSync(path, "utf8")
+        .replace(/^import \{ __require \}.*$/m, "")
+        .replaceAll(/(__require|await import)(?=\("@grpc\/grpc-js")/g, "require"),
+    }));
+  },
+};
+
 /**
  * Keeps bundles to one-byte characters, because otherwise V8 stores the whole source with two bytes
  * per character. esbuild escapes wider characters, except in comments.
@@ -95,7 +107,9 @@ export async function bundle(workspace: Workspace, directory: string): Promise<M
   return (await bundleFiles(files, directory, options[workspace])).metafile;
 }
 
-export const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, oneByteText] };
+export const forNode: BuildOptions = {
+  plugins: [requireHttp, withoutFastifyExtras, withExporterGrpc, withoutProtoLoader, oneByteText],
+};
 
 /** Build options for the client and `kv`, which must also run on older versions of Node. */
 export const forClient: BuildOptions = {

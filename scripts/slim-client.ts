@@ -101,7 +101,7 @@ export const agentOnly: Plugin = {
   },
 };
 
-/** grpc-js loads a parser of .proto files only for channelz and ORCA, which `kv` doesn't use. */
+/** grpc-js loads a parser of .proto files only for channelz and ORCA, which we don't use. */
 export const withoutProtoLoader: Plugin = {
   name: "without-proto-loader",
   setup({ onResolve, onLoad }) {

@@ -74,12 +74,11 @@ for (const protocol of ["grpc", "http/protobuf"]) {
         const write = spans.find(isWrite) ?? assert.fail("the store has sent no span");
         assert.match(childrenOf(write, spans).join(), /leader,log,apply/);
         let root = write;
-        while (root.parentSpanId)
+        while (!/^POST .*configmaps/.test(root.name))
           root =
             spans.find(({ spanId }) => spanId === root.parentSpanId) ?? assert.fail("no parent");
         assert.equal(root.traceId, write.traceId);
         assert.equal(root.attributes["service.name"], "apiserver");
-        assert.match(root.name, /^POST .*configmaps/);
         return true;
       });
     },

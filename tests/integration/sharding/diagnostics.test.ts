@@ -2,8 +2,10 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
+import * as http2 from "node:http2";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
@@ -12,7 +14,7 @@ import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import { kv } from "../../../cli/testing/cli.ts";
 import { putOf } from "../../../node/testing/api/grpc/requests.ts";
 import { GrpcClient } from "../etcd/grpc-client.test-kit.ts";
-import { DEADLINE } from "../harness/cluster.test-kit.ts";
+import { DEADLINE, runScenario } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { choosePort } from "../harness/ports.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
@@ -126,3 +128,29 @@ test("kv profile saves the CPU profile of a member of another shard", DEADLINE, 
   const { samples, startTime, endTime } = JSON.parse(readFileSync(file, "utf8"));
   assert.ok(samples.length > 0 && endTime - startTime >= 2_900_000);
 });
+
+test(
+  "a node exports over gRPC, and stops even if the receiver never responds",
+  DEADLINE,
+  async (t) => {
+    const grpcPort = await choosePort();
+    const silent = http2.createServer().listen(grpcPort, "127.0.0.1").unref();
+    const exported = once(
+      silent.on("stream", (stream) => stream.on("error", () => {})),
+      "stream",
+    );
+    const grpc = {
+      OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${grpcPort}`,
+      OTEL_EXPORTER_OTLP_PROTOCOL: "grpc",
+    };
+    await runScenario(
+      t,
+      async (cluster) => {
+        await cluster.client().put("a", "1");
+        assert.equal((await cluster.node("node-1").terminate()).code, 0);
+        assert.match((await exported)[1][":path"], /TraceService\/Export$/);
+      },
+      { nodes: 1, environment: grpc },
+    );
+  },
+);

@@ -97,7 +97,8 @@ export class LoadTracker {
     addUsage(client.usage, usage);
     addUsage(this.#current.total, usage);
     const samples = Math.max(SAMPLES.perClientMin, SAMPLES.total / this.#clients.size);
-    const chance = (samples * (workOf(usage) + usage.ms / 100)) / workOf(client.usage);
+    const whole = record.counted ?? usage;
+    const chance = (samples * (workOf(whole) + whole.ms / 100)) / workOf(client.usage);
     if (chance >= 1) this.#sample(record, client, usage);
     else if (this.#runtime.random() < chance)
       this.#sample(record, client, addUsage(noUsage(), usage, 1 / chance));
