@@ -2914,6 +2914,7 @@ components:
                   - requests
                   - bytes
                   - rows
+                  - rangeMs
                   - ms
                   - conflicts
                 properties:
@@ -2926,6 +2927,9 @@ components:
                   rows:
                     type: number
                     description: Number of keys that were scanned
+                  rangeMs:
+                    type: number
+                    description: Time to apply writes that compare or delete ranges, whose rows aren't counted
                   ms:
                     type: number
                     description: Sum of the requests' durations, without streams
@@ -2943,6 +2947,7 @@ components:
                     - requests
                     - bytes
                     - rows
+                    - rangeMs
                     - ms
                     - conflicts
                   properties:
@@ -2965,6 +2970,9 @@ components:
                     rows:
                       type: number
                       description: Number of keys that were scanned
+                    rangeMs:
+                      type: number
+                      description: Time to apply writes that compare or delete ranges, whose rows aren't counted
                     ms:
                       type: number
                       description: Sum of the requests' durations, without streams
@@ -2980,6 +2988,7 @@ components:
                     - requests
                     - bytes
                     - rows
+                    - rangeMs
                     - ms
                     - conflicts
                   properties:
@@ -3001,6 +3010,9 @@ components:
                     rows:
                       type: number
                       description: Number of keys that were scanned
+                    rangeMs:
+                      type: number
+                      description: Time to apply writes that compare or delete ranges, whose rows aren't counted
                     ms:
                       type: number
                       description: Sum of the requests' durations, without streams
@@ -3017,6 +3029,7 @@ components:
                     - requests
                     - bytes
                     - rows
+                    - rangeMs
                     - ms
                     - conflicts
                   properties:
@@ -3038,6 +3051,9 @@ components:
                     rows:
                       type: number
                       description: Number of keys that were scanned
+                    rangeMs:
+                      type: number
+                      description: Time to apply writes that compare or delete ranges, whose rows aren't counted
                     ms:
                       type: number
                       description: Sum of the requests' durations, without streams
@@ -3193,6 +3209,7 @@ components:
                   - zone
                   - cpuShare
                   - cpuWaitShare
+                  - frozenMs
                   - loopDelayMs
                   - loopStallMs
                   - syncMs
@@ -3210,6 +3227,9 @@ components:
                   cpuWaitShare:
                     type: number
                     description: Share of the time in which it had work, but got no processor
+                  frozenMs:
+                    type: number
+                    description: Total time of repeated stalls in which the main thread didn't run
                   loopDelayMs:
                     type: number
                     description: Mean delay of the event loop

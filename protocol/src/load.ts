@@ -33,6 +33,7 @@ const usageFields = {
   requests: number("Number of requests"),
   bytes: number("Size of the requests and the responses"),
   rows: number("Number of keys that were scanned"),
+  rangeMs: number("Time to apply writes that compare or delete ranges, whose rows aren't counted"),
   ms: number("Sum of the requests' durations, without streams"),
   conflicts: number("Number of writes whose condition didn't hold"),
 };
@@ -79,6 +80,7 @@ const resources = jsonObject({
   zone: text("The member's zone. Empty if it has none"),
   cpuShare: number("Share of the time in which the main thread ran, from 0 to 1"),
   cpuWaitShare: number("Share of the time in which it had work, but got no processor"),
+  frozenMs: number("Total time of repeated stalls in which the main thread didn't run"),
   loopDelayMs: number("Mean delay of the event loop"),
   loopStallMs: number("Longest delay of the event loop in the last minute"),
   syncMs: nullable(Type.Number(), "Mean duration of a log write"),

@@ -2,6 +2,6 @@
 import type { Usage } from "./load.ts";
 
 /** Estimates the work for some requests, in units of one small request. */
-export function workOf(usage: Pick<Usage, "requests" | "bytes" | "rows">): number {
-  return usage.requests + usage.bytes / 8192 + usage.rows / 32;
+export function workOf(usage: Omit<Usage, "ms" | "conflicts">): number {
+  return usage.requests + usage.bytes / 8192 + usage.rows / 32 + 10 * usage.rangeMs;
 }

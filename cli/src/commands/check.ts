@@ -12,6 +12,7 @@ import {
   findShardProblems,
   findSlowness,
   findStoreBackupProblems,
+  findUnmeasured,
   operatedBy,
   rolledBackMember,
   type Severity,
@@ -24,7 +25,6 @@ import type {
   ClusterSecurity,
 } from "@kvcluster/protocol";
 import { describePoint, findFork } from "@kvcluster/protocol";
-import { codeOf } from "../exit-codes.ts";
 import { printable } from "../output/load-tables.ts";
 import { createClient, type Session } from "../session.ts";
 import {
@@ -300,21 +300,11 @@ async function checkShards(
 
 /** Names the causes of slowness, and the members whose speed is unknown. */
 async function checkSpeed(session: Session): Promise<readonly Finding[]> {
-  // Version 0.1.0 doesn't measure its load, which must not fail the check during an upgrade.
-  const unchecked = (name: string, impact: string, isOld: boolean): Finding => ({
-    severity: isOld ? "advice" : "unknown",
-    message: `The speed of ${name} couldn't be checked`,
-    impact,
-    remedy: isOld ? "Upgrade it." : "If it's running, check its CPU time and its network.",
-  });
   try {
     const load = await session.withClient(({ admin }) => admin.load());
-    const silent = load.silent.map(({ name, why }) =>
-      unchecked(name, `It sent no report: ${why}.`, /unknown query|doesn't serve GET/.test(why)),
-    );
-    return [...findSlowness(load), ...silent];
+    return [...findSlowness(load), ...findUnmeasured(load.silent)];
   } catch (error) {
-    return [unchecked("the store", messageOf(error), codeOf(error) === "NOT_FOUND")];
+    return findUnmeasured([{ name: "the store", why: messageOf(error) }]);
   }
 }
 

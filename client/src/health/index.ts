@@ -53,5 +53,5 @@ export {
   describeRange,
   findShardProblems,
 } from "./shards.ts";
-export { findSlowness } from "./slowness.ts";
+export { findSlowness, findUnmeasured } from "./slowness.ts";
 export { sumTenants, type TenantTotals } from "./tenants.ts";

@@ -27,7 +27,7 @@ export interface LoadSummary {
 export const loadOrders = ["time", "requests", "bytes", "rows"] as const;
 export type LoadOrder = (typeof loadOrders)[number];
 
-const MEASURES = ["requests", "bytes", "rows", "ms", "conflicts"] as const;
+const MEASURES = ["requests", "bytes", "rows", "rangeMs", "ms", "conflicts"] as const;
 /** A prefix isn't listed if a longer one has this share of its load. */
 const COVERED_SHARE = 0.9;
 
@@ -60,8 +60,9 @@ export function longestStage(...times: readonly StageTimes[]): string {
 }
 
 function usageOf(measure: (name: keyof Usage) => number): Usage {
-  const [requests = 0, bytes = 0, rows = 0, ms = 0, conflicts = 0] = MEASURES.map(measure);
-  return { requests, bytes, rows, ms, conflicts };
+  const [requests = 0, bytes = 0, rows = 0, rangeMs = 0, ms = 0, conflicts = 0] =
+    MEASURES.map(measure);
+  return { requests, bytes, rows, rangeMs, ms, conflicts };
 }
 
 /** Converts rows to rates, and adds up those with the same ID. The busiest gives the other fields. */

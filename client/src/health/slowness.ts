@@ -24,7 +24,7 @@ import {
 /** A node's requests are slow if they were delayed in this many of the last ten seconds. */
 const DELAYED_SECONDS_MIN = 5;
 /** The share of the time without a processor from which a node lacks CPU time. */
-const CPU_WAIT = { withDelays: 0.5, always: 0.7, timesRunning: 3 } as const;
+const CPU_WAIT = { withDelays: 0.5, always: 0.7, timesRunning: 3, frozenMs: 1200 } as const;
 /** A node is saturated if its main thread has work for this share of the time. */
 const BUSY_SHARE_MIN = 0.6;
 /** etcd's hardware guide asks for syncs within 10 ms at the 99th percentile. */
@@ -35,8 +35,10 @@ const WRITE_STALL_SHARE_MAX = 0.2;
 const SLOW_SHARD = { ms: 75, factor: 3 } as const;
 /** A client is expensive if each of its requests costs as much as this many small ones. */
 const EXPENSIVE_WORK_MIN = 20;
+/** Such a client is a problem if requests are delayed, or if its own take this long on average. */
+const EXPENSIVE_MS = 50;
 /** A key is hot from these rates per second, if it also has most of the load or of the conflicts. */
-const HOT_KEY = { requests: 20, conflicts: 20 } as const;
+const HOT_KEY = { requests: 20, conflicts: 20, manyConflicts: 100 } as const;
 /** The end of a sync or a ping waits for about this many of the event loop's mean delays. */
 const LOOP_DELAYS = 3;
 
@@ -63,7 +65,9 @@ function toNodes({ members }: StoreLoad): readonly Node[] {
     const { name, resources } = load;
     if (resources === undefined) return [];
     const { cpuWaitShare, cpuShare } = resources;
-    const lacksCpu = cpuWaitShare >= Math.max(waitMax, CPU_WAIT.timesRunning * cpuShare);
+    const lacksCpu =
+      resources.frozenMs >= CPU_WAIT.frozenMs ||
+      cpuWaitShare >= Math.max(waitMax, CPU_WAIT.timesRunning * cpuShare);
     return [{ ...resources, name, load, isDelayed: isDelayed(load), lacksCpu }];
   });
 }
@@ -75,11 +79,10 @@ function isSaturated({ cpuShare, cpuWaitShare, lacksCpu }: Node): boolean {
 function findNodeCause(node: Node): Finding | null {
   const { name, syncMs, writeStallShare } = node;
   if (node.lacksCpu) {
+    const waits = `waits for a processor ${percent(node.cpuWaitShare)} of the time`;
     return warning({
       message: `${name} doesn't get enough CPU time`,
-      impact:
-        `It waits for a processor ${percent(node.cpuWaitShare)} of the time, and runs ` +
-        `${percent(node.cpuShare)}. Its longest stall took ${node.loopStallMs} ms.`,
+      impact: `It ${node.cpuWaitShare < CPU_WAIT.withDelays ? "freezes repeatedly" : waits}. Its longest stall took ${node.loopStallMs} ms.`,
       remedy: "Raise or remove its CPU limit, or move it to a less busy machine.",
     });
   }
@@ -142,20 +145,39 @@ function waitFor(shard: number, nodes: readonly Node[]): number | undefined {
   return waits.sort((a, b) => a - b)[(waits.length - 1) >> 1];
 }
 
+const slowHomeLink = warning({
+  message: "The network link of shard 0 is slow",
+  impact:
+    "All other shards are slow, although their members are fine. They need shard 0's sequencer.",
+  remedy: "Check the network between shard 0's leader and the other shards.",
+});
+
 /** Finds what is wrong with the members of each shard, and which shards are slow as a result. */
 function findResourceCauses(nodes: readonly Node[]): readonly Finding[] {
   const numbers = nodes.flatMap(({ load }) => [load, ...(load.delays?.shards ?? [])]);
   const shards = [...new Set(numbers.map(({ shard }) => shard))].sort((a, b) => a - b);
-  const fastestMs = Math.min(...shards.flatMap((shard) => waitFor(shard, nodes) ?? []));
+  const membersOf = (shard: number) => nodes.filter(({ load }) => load.shard === shard);
+  const causesOf = (shard: number) => [
+    ...membersOf(shard).flatMap((node) => findNodeCause(node) ?? []),
+    ...findLinkCauses(membersOf(shard)),
+  ];
+  // Shard 0's own members need no link between shards to reach it.
+  const waitOf = (shard: number) =>
+    (shard === 0 ? waitFor(0, membersOf(0)) : undefined) ?? waitFor(shard, nodes);
+  const fastestMs = Math.min(...shards.flatMap((shard) => waitOf(shard) ?? []));
+  const slowMs = Math.max(SLOW_SHARD.ms, SLOW_SHARD.factor * fastestMs);
+  const needsHome = shards.every(
+    (one) => causesOf(one).length === 0 && (one === 0 || (waitOf(one) ?? 0) >= slowMs),
+  );
+  if (needsHome && shards.length > 2) return [slowHomeLink];
   return shards.flatMap((shard) => {
-    const own = nodes.filter(({ load }) => load.shard === shard);
-    const causes = [...own.flatMap((node) => findNodeCause(node) ?? []), ...findLinkCauses(own)];
+    const causes = causesOf(shard);
     if (shards.length === 1) return causes;
     const named = causes.map((one) => ({ ...one, message: `Shard ${shard}: ${one.message}` }));
-    const ms = waitFor(shard, nodes) ?? 0;
+    const ms = waitOf(shard) ?? 0;
     const isOnlyUsed = shards.every((one) => one === shard || waitFor(one, nodes) === undefined);
     const isUnexplained = isOnlyUsed && !nodes.some(isSaturated);
-    const standsOut = causes.length > 0 || ms >= SLOW_SHARD.factor * fastestMs || isUnexplained;
+    const standsOut = causes.length > 0 || ms >= slowMs || isUnexplained;
     if (ms < SLOW_SHARD.ms || !standsOut) return named;
     const slow = warning({
       message: `Shard ${shard} is slow`,
@@ -173,15 +195,19 @@ function mostWork<Row extends Usage>(rows: readonly Row[]): Row | undefined {
   return rows.toSorted((a, b) => workOf(b) - workOf(a))[0];
 }
 
-function describeUsage({ requests, bytes, rows }: Usage): string {
+function describeUsage({ requests, bytes, rows, rangeMs }: Usage): string {
   const scanned = rows < 1 ? "" : `, and scans ${formatRate(rows)} keys/s`;
-  return `${formatRate(requests)} requests/s with ${formatBytes(Math.round(bytes))}/s${scanned}`;
+  const ranges = rangeMs < 10 ? "" : ", and compares or deletes large ranges";
+  return `${formatRate(requests)} requests/s with ${formatBytes(Math.round(bytes))}/s${scanned}${ranges}`;
 }
 
 /** Finds a client whose large requests cause much of the work of the strained nodes. */
-function findExpensiveClient({ clients, prefixes, total }: LoadSummary): readonly Finding[] {
+function findExpensiveClient(
+  { clients, prefixes, total }: LoadSummary,
+  hasDelays: boolean,
+): readonly Finding[] {
   const client = mostWork(
-    clients.filter((one) => workOf(one) >= EXPENSIVE_WORK_MIN * one.requests),
+    clients.filter((one) => workOf(one) >= EXPENSIVE_WORK_MIN * Math.max(1, one.requests)),
   );
   if (client === undefined || workOf(client) < workOf(total) / 3) return [];
   const prefix = showKey(mostWork(prefixes.filter((one) => one.subject === client.subject)) ?? {});
@@ -190,9 +216,10 @@ function findExpensiveClient({ clients, prefixes, total }: LoadSummary): readonl
     impact:
       `It sends ${describeUsage(client)}${prefix && `, mostly under ${prefix}`}. That is ` +
       `${percent(workOf(client) / workOf(total))} of the busy members' work.`,
-    remedy: `It calls from ${client.address}. Have it watch instead of poll, or limit it with a policy.`,
+    remedy: `It calls from ${client.address}. Make its requests smaller or rarer, or limit it with a policy.`,
   });
-  return [finding];
+  const isSlow = hasDelays || client.ms >= EXPENSIVE_MS * client.requests;
+  return [isSlow ? finding : { ...finding, severity: "advice" }];
 }
 
 /** Finds a key on which most writes fail, or that has most of the load of the strained nodes. */
@@ -213,7 +240,9 @@ function findHotKey(all: LoadSummary, strained: LoadSummary): readonly Finding[]
       "Spread the data over several keys, watch the key instead of polling it, or use a lock.",
     runbook: "KVClusterHotKey",
   });
-  return [finding];
+  // A few standbys that try to take a lock harm nobody.
+  const isHarmless = strained.total.requests === 0 && key.conflicts < HOT_KEY.manyConflicts;
+  return [isHarmless ? { ...finding, severity: "advice" } : finding];
 }
 
 /** Describes delays that no other rule explains. */
@@ -221,22 +250,24 @@ function describeDelays(delayed: readonly Node[], nodes: readonly Node[]): Findi
   const namesOf = (some: readonly Node[]): string => some.map(({ name }) => name).join(", ");
   const saturated = nodes.filter(isSaturated);
   const stage = longestStage(...delayed.flatMap(({ load }) => load.delays?.stages ?? []));
-  const client = mostWork(summarizeLoad(delayed.map(({ load }) => load)).clients);
+  const [client] = summarizeLoad(delayed.map(({ load }) => load)).clients;
+  const isNetwork = stage === "log" && saturated.length === 0;
   const hitShare = Math.min(...delayed.map(({ cacheHitShare }) => cacheHitShare ?? 1));
   const facts = [
     `They spend most of their time in the stage "${stage}".`,
+    isNetwork && "No member reports a slow disk, so the link may lack bandwidth.",
     saturated.length > 0 && `The main thread of ${namesOf(saturated)} is saturated.`,
     stage === "execution" && hitShare < 0.5 && `Only ${percent(hitShare)} of the reads are cached.`,
     client && `The busiest client is ${showClient(client)}: it sends ${describeUsage(client)}.`,
   ];
   return warning({
-    message: `Requests through ${namesOf(delayed)} are slow`,
+    message: `Requests through ${namesOf(delayed)} are slow${isNetwork ? ", probably because of the leader's network link" : ""}`,
     impact: facts.filter(Boolean).join(" "),
     remedy: "See the slow requests and the busiest clients with kv top.",
   });
 }
 
-/** Returns the causes of slowness, the most basic first. A busy store that is fast has none. */
+/** Returns the causes of slowness, the most basic first. */
 export function findSlowness(report: StoreLoad): readonly Finding[] {
   const nodes = toNodes(report).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const resources = findResourceCauses(nodes);
@@ -244,7 +275,20 @@ export function findSlowness(report: StoreLoad): readonly Finding[] {
     isSaturated(node) || (node.isDelayed && resources.length === 0);
   const strained = summarizeLoad(nodes.filter(isStrained).map(({ load }) => load));
   const hotKey = findHotKey(summarizeLoad(report.members), strained);
-  const causes = [...resources, ...findExpensiveClient(strained), ...hotKey];
   const delayed = nodes.filter(({ isDelayed }) => isDelayed);
+  const causes = [...resources, ...findExpensiveClient(strained, delayed.length > 0), ...hotKey];
   return causes.length > 0 || delayed.length === 0 ? causes : [describeDelays(delayed, nodes)];
+}
+
+/** Reports the members that sent no load report. One of version 0.1.0 can't, which is no problem. */
+export function findUnmeasured(silent: StoreLoad["silent"]): readonly Finding[] {
+  return silent.map(({ name, why }) => {
+    const isOld = /unknown query|doesn't serve GET|NOT_FOUND/.test(why);
+    return {
+      severity: isOld ? "advice" : "unknown",
+      message: `The speed of ${name} couldn't be checked`,
+      impact: `It sent no report: ${why}.`,
+      remedy: isOld ? "Upgrade it." : "If it's running, check its CPU time and its network.",
+    };
+  });
 }

@@ -45,8 +45,8 @@ export class EventLoopDelay {
     });
   }
 
-  /** @param nowMs the time on the monotonic clock */
-  sample(nowMs: number): void {
+  /** Takes a sample at a time on the monotonic clock, and returns the delay. */
+  sample(nowMs: number): number {
     const lateMs = this.#lateMs(nowMs);
     this.#micros.record(Math.max(1, Math.round(1000 * lateMs)));
     this.totals.samples += 1;
@@ -57,6 +57,7 @@ export class EventLoopDelay {
     if (lateMs > STALL_MS) this.#stalls.push([this.#sampledAtMs ?? nowMs, nowMs]);
     if (this.#stalls.length > STALLS_KEPT) this.#stalls.shift();
     this.#sampledAtMs = nowMs;
+    return lateMs;
   }
 
   /** Returns the longest recent delay, including one that has ended but isn't sampled yet. */

@@ -23,6 +23,8 @@ export interface Reading {
 
 /** The number of readings in which a link must be slow. They cover two pings. */
 const LINK_READINGS = 5;
+/** Timers that are this late within a second, without any work, show a freeze. */
+const FREEZE_MS = 200;
 
 /** Reads the main thread's times. Only Linux reports the wait, which includes cgroup throttling. */
 export function readThreadTimes(): Pick<Reading, "cpuMs" | "runQueueMs"> {
@@ -61,6 +63,7 @@ export class ResourceSampler {
     const delayMs = (growth: Growth): number => growth(({ loop }) => loop.delayMs);
     const stalledMs = (growth: Growth): number => growth(({ engine }) => engine?.stalledMs);
     const hits = (growth: Growth): number => growth(({ engine }) => engine?.cache?.hits);
+    const freezes = this.#series((of) => delayMs(of) - cpuMs(of)).filter((ms) => ms >= FREEZE_MS);
     const isStopped = this.#readings.slice(-3).every(({ engine }) => engine?.isStopped);
     return {
       cpuShare: shareOf(cpuMs),
@@ -68,6 +71,7 @@ export class ResourceSampler {
       cpuWaitShare: shareOf((growth) =>
         Math.max(growth((one) => one.runQueueMs) || 0, delayMs(growth) - cpuMs(growth)),
       ),
+      frozenMs: freezes.length < 2 ? 0 : Math.round(freezes.reduce((sum, ms) => sum + ms)),
       loopDelayMs: this.#median((of) => delayMs(of) / of(({ loop }) => loop.samples)) ?? 0,
       syncMs: this.#median((of) => of((one) => one.syncMs) / of((one) => one.syncs)),
       // RocksDB counts a stall only when it ends.
@@ -82,12 +86,16 @@ export class ResourceSampler {
 
   /** Returns the median of a measure over the seconds that have it, or null if fewer than two do. */
   #median(measure: (growth: Growth) => number): number | null {
-    const values = this.#readings.flatMap((after, at) => {
+    const values = this.#series(measure);
+    return values.length < 2 ? null : medianOf(values);
+  }
+
+  #series(measure: (growth: Growth) => number): readonly number[] {
+    return this.#readings.flatMap((after, at) => {
       const before = this.#readings[at - 1];
       const value = before && measure((of) => Number(of(after)) - Number(of(before)));
       return value !== undefined && Number.isFinite(value) ? [round(value)] : [];
     });
-    return values.length < 2 ? null : medianOf(values);
   }
 
   /** Returns the shortest round trips, because a busy node also delays a ping. */

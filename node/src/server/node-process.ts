@@ -86,6 +86,7 @@ const KEY_RING_POLL_MS = 1000;
 
 /** How often the node checks for a leader change, to record it in its metrics history. */
 const HISTORY_TICK_MS = 1000;
+const LOGGED_STALL_MS = 500;
 
 /**
  * Returns the peer certificate, or throws if there's none. The configuration's schema doesn't
@@ -182,12 +183,16 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
 
 /** Starts the periodic work that belongs to no component. Returns a function that stops it. */
 function startTicks(
-  { runtime }: NodeProcessSetup,
+  { runtime, log }: NodeProcessSetup,
   parts: Pick<ServerParts, "metrics" | "service"> & { node: KvNode; saveBindings(): Promise<void> },
 ): () => void {
   const { node, metrics, service, saveBindings } = parts;
   const stops = [
-    runtime.every(EVENT_LOOP_SAMPLE_MS, () => metrics.eventLoop.sample(runtime.monotonicMs())),
+    runtime.every(EVENT_LOOP_SAMPLE_MS, () => {
+      const ms = Math.round(metrics.eventLoop.sample(runtime.monotonicMs()));
+      if (ms >= LOGGED_STALL_MS)
+        log.warn({ ms }, "the event loop stalled, and requests waited unread");
+    }),
     runtime.every(HISTORY_TICK_MS, () => {
       metrics.keepHistory(Date.now());
       service.monitor.tick();

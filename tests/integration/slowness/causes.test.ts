@@ -94,6 +94,15 @@ const causes: Readonly<Record<string, (cluster: TestCluster, api: Api) => Promis
     using _limit = limitCpu(cluster.node("node-1").pid, 0.06);
     await reports(cluster, "node-1 doesn't get enough CPU time");
   },
+  "a node that freezes now and then": async (cluster, api) => {
+    await using _load = shop(cluster, api);
+    const node = cluster.node("node-2");
+    using _freezes = setInterval(() => {
+      node.pause();
+      setTimeout(() => node.resume(), 700);
+    }, 2500);
+    await reports(cluster, "node-2 doesn't get enough CPU time");
+  },
   "an expensive client": async (cluster, api) => {
     await fill(cluster, "orders/");
     await using _load = shop(cluster, api);

@@ -1,9 +1,11 @@
 /** The cluster page, in the order that on-call needs: health, what to do, then the details. */
 
 import {
+  type Finding,
   findClusterProblems,
   findShardProblems,
   findSlowness,
+  findUnmeasured,
   operatedBy,
   sortFindings,
 } from "@kvcluster/client/health";
@@ -54,6 +56,14 @@ export function ClusterPage(): JSX.Element {
   );
 }
 
+/** Polls why the store is slow, and whose speed is unknown. */
+function useCauses(): readonly Finding[] {
+  const { value, error } = usePolled<StoreLoad>("/v1/load", LOAD_REFRESH_MS);
+  if (error !== null) return findUnmeasured([{ name: "the store", why: messageOf(error) }]);
+  const causes = value === null ? [] : [...findSlowness(value), ...findUnmeasured(value.silent)];
+  return causes.filter(({ severity }) => severity !== "advice");
+}
+
 /** Shows the health and members of one shard, or of an unsharded store. */
 function Cluster({ hasOutage }: { hasOutage: boolean }): JSX.Element {
   const range = chosenRange();
@@ -68,11 +78,11 @@ function Cluster({ hasOutage }: { hasOutage: boolean }): JSX.Element {
   const history = { members: [...histories.values()], silent: known?.silent ?? [] };
   const rows = status === null ? [] : memberRows({ status, history });
   const findings = status === null ? [] : findClusterProblems({ status, history });
-  const { value: load } = usePolled<StoreLoad>("/v1/load", LOAD_REFRESH_MS);
-  const causes = load === null ? [] : findSlowness(load);
-  const problems = sortFindings([...findings, ...causes]).filter(
-    ({ severity }) => severity !== "advice",
-  );
+  const causes = useCauses();
+  const problems = sortFindings([
+    ...findings,
+    ...causes.filter(({ severity }) => severity === "warning"),
+  ]).filter(({ severity }) => severity !== "advice");
   const hasProblem = hasOutage || problems.length > 0;
   useEffect(() => flagPage("cluster", hasProblem), [hasProblem]);
   if (status === null) {

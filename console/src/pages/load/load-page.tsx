@@ -51,7 +51,7 @@ export function LoadPage(): JSX.Element {
   }
   const by = loadOrders.find((one) => one === route.value.query.get("by")) ?? "time";
   const { total, clients, prefixes, keys, slow, watches } = summarizeLoad(value.members, by);
-  const findings = findSlowness(value);
+  const findings = findSlowness(value).filter(({ severity }) => severity !== "advice");
   const silent = value.silent.map(({ name }) => name);
   const warnings = [
     error && `The cluster isn’t responding. Showing its load as of ${formatTime(at)}`,
@@ -60,7 +60,8 @@ export function LoadPage(): JSX.Element {
   ].filter(Boolean);
   const isTenant = value.members.every(({ resources }) => resources === undefined);
   const sentence =
-    warnings.join(". ") || (isTenant ? "Your tenant’s load" : "Nothing slows the store down");
+    warnings.join(". ") ||
+    (isTenant ? "Your tenant’s load" : "No cause of slowness in the last 10 seconds");
   return (
     <div class="page load-page">
       <StatusSentence tone={warnings.length === 0 ? "ok" : "warn"} sentence={sentence}>

@@ -110,6 +110,7 @@ export const LOGIN_BYTES_MAX = 4096;
 /** Maximum unfinished calls whose tokens grant no permissions, including abandoned calls. */
 export const CALLS_WITHOUT_OWNER_MAX = 256;
 
+const UNTIMED_BYTES_MAX = 16_384;
 const VERBS: readonly Verb[] = ["read", "write", "admin"];
 const NO_PERMISSIONS: readonly Permission[] = [];
 /** HTTP statuses that count as rejecting a request, such as for bad syntax, auth or limits. */
@@ -386,7 +387,7 @@ export class AdmittedCall {
    * @throws ApiError as `authorizeResponse`, or OUTCOME_UNKNOWN if the method may have written
    */
   authorizeResult(mutates: boolean): void {
-    this.#enter(Stage.sending);
+    if (this.record.timeline !== null) this.#enter(Stage.sending);
     // An administrator may end its own access, and an open-ended call checks at each step.
     if (this.#rules.access === "admin" || this.#rules.isOpenEnded) return;
     try {
@@ -498,6 +499,8 @@ export class AdmittedCall {
     const { clients, monitor } = this.#shared;
     if (this.#usage !== null) clients.count(this.#usage, bytes - prepaidBytes);
     this.record.bytes += bytes;
+    // A short response is sent at once, which isn't worth reading the clock.
+    if (this.record.bytes < UNTIMED_BYTES_MAX) return;
     this.#enter(Stage.sending);
     monitor.progress(this.record);
   }

@@ -163,7 +163,8 @@ export class Proposer {
 
   #propose(port: ClientPort, command: Command): Promise<Proposed> {
     if (!scansRange(command)) return this.#enqueue(port, command);
-    const { identity, deadline } = port.context;
+    const { identity, deadline, call } = port.context;
+    if (call !== undefined) call.record.writesRange = true;
     return this.#rangeWrites.run({ identity, deadline, shards: port.shards }, async () => {
       const timer = deadline.detached();
       const { leftMs } = timer;

@@ -35,7 +35,8 @@ export class DelayTracker {
 
   add(record: RequestRecord): void {
     const { bytes, rows, stagesMs, enteredAtMs } = record;
-    const [work, second] = [workOf({ requests: 1, bytes, rows }), Math.floor(enteredAtMs / 1000)];
+    const work = workOf({ requests: 1, bytes, rows, rangeMs: 0 });
+    const second = Math.floor(enteredAtMs / 1000);
     const timeIn = (stage: Stage): number => stagesMs[stage] ?? 0;
     const storeMs = record.durationMs - timeIn(Stage.receiving) - timeIn(Stage.sending);
     const sums = this.#at(second);

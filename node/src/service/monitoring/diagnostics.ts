@@ -14,7 +14,7 @@ import {
 } from "@kvcluster/protocol";
 import Type from "typebox";
 import type { Config } from "../../config/index.ts";
-import type { ServiceRuntime } from "../../replica/index.ts";
+import { type ServiceRuntime, sleep } from "../../replica/index.ts";
 import type { MemberQueries, Query, ReportQuery } from "../admin/member-queries.ts";
 import { findMember } from "../admin/membership.ts";
 import { ApiError } from "../api-error.ts";
@@ -54,6 +54,8 @@ type AskShard = (context: Context, shard: number, view: LoadView) => Promise<Sto
 export const PROFILE_MS_MAX = 30_000;
 /** How long a report waits for a member and for a shard. Our client tries another node after 2.5 s. */
 const REPORT_MS = { member: 1500, shard: 2000 } as const;
+/** The pause before each report for a tenant. A report passes all watches of all members. */
+const TENANT_PAUSE_MS = 400;
 const REPORTED_WATCHES = 10;
 
 const viewSchema: JsonSchema<LoadView> = jsonObject({
@@ -121,9 +123,10 @@ export class Diagnostics {
     this.#gate.check(context, [{ verb: "read", ranges: [{ start, end: prefixEnd(start) }] }]);
     await context.confirmUser?.(deadline);
     const view = { tenant, isRelative: identity?.namespace !== undefined };
-    const { members, silent } = await this.#tenantReports.run(context, () =>
-      this.#collect({ identity, deadline, peer }, view, askShard),
-    );
+    const { members, silent } = await this.#tenantReports.run(context, async () => {
+      await sleep(this.#options.runtime, TENANT_PAUSE_MS);
+      return await this.#collect({ identity, deadline, peer }, view, askShard);
+    });
     // The reasons can name the members' addresses.
     return { members, silent: silent.map(({ name }) => ({ name, why: "it didn't respond" })) };
   }

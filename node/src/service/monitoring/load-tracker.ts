@@ -65,8 +65,9 @@ export function describeClient(
   };
 }
 
-function rounded({ requests, bytes, rows, ms, conflicts }: Usage): Usage {
-  const counts = { bytes: Math.round(bytes), rows: Math.round(rows), ms: roundMs(ms) };
+function rounded({ requests, bytes, rows, rangeMs, ms, conflicts }: Usage): Usage {
+  const times = { rangeMs: roundMs(rangeMs), ms: roundMs(ms) };
+  const counts = { bytes: Math.round(bytes), rows: Math.round(rows), ...times };
   return { requests: Math.round(requests), ...counts, conflicts: Math.round(conflicts) };
 }
 

@@ -4,7 +4,7 @@
  */
 import type { MemberLoad, RequestKind } from "@kvcluster/protocol";
 import type { Config } from "../../config/index.ts";
-import type { Runtime } from "../../replica/index.ts";
+import { type Runtime, Stage } from "../../replica/index.ts";
 import type { Authorizer, Identity } from "../authorization.ts";
 import { DELAYED_MS, DelayTracker } from "./delay-tracker.ts";
 import { LoadTracker, type LoadView } from "./load-tracker.ts";
@@ -114,7 +114,8 @@ export class RequestMonitor {
     const { identity, bytes, rows, conflicts, counted } = record;
     if (identity === null) return;
     const ms = isTimed(record.kind) ? record.durationMs : 0;
-    const usage = { requests: 1, bytes, rows, ms, conflicts };
+    const rangeMs = record.writesRange ? (record.stagesMs[Stage.apply] ?? 0) : 0;
+    const usage = { requests: 1, bytes, rows, rangeMs, ms, conflicts };
     record.counted = usage;
     this.#load.add(record, identity, counted ? addUsage({ ...usage }, counted, -1) : usage);
   }

@@ -45,7 +45,7 @@ export const TIMELINE_MAX = 24;
 const NO_PERMISSIONS: readonly Permission[] = [];
 
 export function noUsage(): { -readonly [Name in keyof Usage]: number } {
-  return { requests: 0, bytes: 0, rows: 0, ms: 0, conflicts: 0 };
+  return { requests: 0, bytes: 0, rows: 0, rangeMs: 0, ms: 0, conflicts: 0 };
 }
 
 export class RequestRecord implements StageTimer {
@@ -61,6 +61,8 @@ export class RequestRecord implements StageTimer {
   bytes = 0;
   /** The number of keys that were scanned. */
   rows = 0;
+  /** Whether applying the request's write scans a range, on every member. */
+  writesRange = false;
   /** The number of writes whose condition didn't hold. */
   conflicts = 0;
   /** The shards that the request has needed: bit n is shard n. */

@@ -20,6 +20,7 @@ export function addUsage(sum: UsageSum, usage: Usage, weight = 1): UsageSum {
   sum.requests += weight * usage.requests;
   sum.bytes += weight * usage.bytes;
   sum.rows += weight * usage.rows;
+  sum.rangeMs += weight * usage.rangeMs;
   sum.ms += weight * usage.ms;
   sum.conflicts += weight * usage.conflicts;
   return sum;
