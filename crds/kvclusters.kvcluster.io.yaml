@@ -1960,6 +1960,23 @@ spec:
                           minimum: 0
                           maximum: 31622400000
                           format: int64
+                    cors:
+                      type: object
+                      description: Access from browsers (Cross-Origin Resource Sharing).
+                      properties:
+                        origins:
+                          type: array
+                          description: "Origins whose web pages may call the HTTP API: `https://shop.example`."
+                          maxItems: 64
+                          x-kubernetes-list-type: set
+                          items:
+                            type: string
+                            description: An origin.
+                            minLength: 1
+                            maxLength: 300
+                            x-kubernetes-validations:
+                              - rule: self.matches(r'^https?:\/\/([a-z0-9._-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?$')
+                                message: must be an origin without a path, such as https://shop.example
                     monitoring:
                       type: object
                       description: What logs, traces and metrics show.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 528852ff0b762c572c58f6ff62fe89a9
+# chart db53e7a1e7e8df40ac4c4a9c7c5ce48b
 ---
 apiVersion: v1
 kind: Namespace
@@ -2116,6 +2116,23 @@ spec:
                           minimum: 0
                           maximum: 31622400000
                           format: int64
+                    cors:
+                      type: object
+                      description: Access from browsers (Cross-Origin Resource Sharing).
+                      properties:
+                        origins:
+                          type: array
+                          description: "Origins whose web pages may call the HTTP API: `https://shop.example`."
+                          maxItems: 64
+                          x-kubernetes-list-type: set
+                          items:
+                            type: string
+                            description: An origin.
+                            minLength: 1
+                            maxLength: 300
+                            x-kubernetes-validations:
+                              - rule: self.matches(r'^https?:\/\/([a-z0-9._-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?$')
+                                message: must be an origin without a path, such as https://shop.example
                     monitoring:
                       type: object
                       description: What logs, traces and metrics show.

@@ -8,8 +8,6 @@ import { execFileSync } from "node:child_process";
 import {
   copyFileSync,
   cpSync,
-  existsSync,
-  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -20,6 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Plugin } from "esbuild";
 import { bundle, bundleFiles, forClient } from "./bundle.ts";
+import { addClient } from "./client-package.ts";
 import { HOST_PLATFORM, installFromNpm } from "./node-runtime.js";
 import { type NodeDistribution, unpackOfficialNode } from "./official-node.ts";
 
@@ -36,55 +35,8 @@ function readManifest(path: string): Manifest {
   return JSON.parse(readFileSync(join(root, path, "package.json"), "utf8"));
 }
 
-/**
- * Stub types for the schema and connection packages that our declarations mention, so that
- * applications don't have to install them.
- */
-const stubs: Readonly<Record<string, string>> = {
-  typebox: `export interface TSchema {}
-export interface TUnsafe<T> extends TSchema { readonly type?: T }
-export interface TProperties {}
-export interface TObject<P> extends TSchema { readonly properties?: P }
-export interface TObjectOptions {}
-export type Static<S> = S extends TUnsafe<infer T> ? T : unknown;
-declare namespace Type {
-  interface TString extends TSchema {}
-  interface TOptional<S> extends TSchema { readonly optional?: S }
-}
-
-export default Type;
-`,
-  undici: `export interface Dispatcher { dispatch(options: object, handler: object): boolean }
-export declare namespace Dispatcher {
-  type HttpMethod = string;
-}
-
-export interface Agent extends Dispatcher { close(): Promise<void>; destroy(): Promise<void> }
-`,
-};
-
-/** Copies the compiler's type declarations, and points their imports at files of this package. */
-function addTypes(directory: string): void {
-  execFileSync(join(root, "node_modules/.bin/tsc"), ["-b", "client"], { cwd: root });
-  for (const workspace of ["client", "protocol"]) {
-    const from = join(root, workspace, "dist");
-    for (const path of globSync("**/*.d.ts", { cwd: from })) {
-      const hasSource = existsSync(join(root, workspace, "src", path.replace(/\.d\.ts$/, ".ts")));
-      if (!hasSource) continue;
-      const up = "../".repeat(path.split("/").length);
-      const text = readFileSync(join(from, path), "utf8")
-        .replaceAll(/(from |import\()"(\.[^"]+)\.ts"/g, '$1"$2.js"')
-        .replaceAll('"@kvcluster/protocol"', `"${up}protocol/index.js"`)
-        .replaceAll(/from "(typebox|undici)"/g, `from "${up}$1.js"`)
-        .replaceAll(/\n\/\/# sourceMappingURL=.*/g, "");
-      const to = join(directory, workspace, path);
-      mkdirSync(join(to, ".."), { recursive: true });
-      writeFileSync(to, text);
-    }
-  }
-  for (const [name, text] of Object.entries(stubs))
-    writeFileSync(join(directory, `${name}.d.ts`), text);
-}
+/** The oldest Node that runs the packages. tests/integration/packages compiles and runs them there. */
+export const NODE_VERSION_MIN = "20.19";
 
 /**
  * Packs an npm package.
@@ -93,17 +45,17 @@ function addTypes(directory: string): void {
 async function pack(
   workspace: "client" | "cli",
   target: string,
-  addFiles: (directory: string) => object,
+  addFiles: (directory: string) => Promise<object>,
 ): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "kv-package-"));
   try {
-    await bundle(workspace, join(directory, "dist"));
     copyFileSync(join(root, workspace, "README.md"), join(directory, "README.md"));
     copyFileSync(join(root, "LICENSE"), join(directory, "LICENSE"));
     const { name, version, description, license } = readManifest(workspace);
     const manifest = {
-      ...{ name, version, description, license, type: "module", engines: { node: ">=20" } },
-      ...addFiles(directory),
+      ...{ name, version, description, license, type: "module" },
+      engines: { node: `>=${NODE_VERSION_MIN}` },
+      ...(await addFiles(directory)),
     };
     writeFileSync(join(directory, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
     mkdirSync(target, { recursive: true });
@@ -117,15 +69,13 @@ async function pack(
 
 /** Packs the client library and returns the archive's path. */
 export function packClient(target: string): Promise<string> {
-  return pack("client", target, (directory) => {
-    addTypes(join(directory, "types"));
-    return { exports: { ".": { types: "./types/client/index.d.ts", default: "./dist/index.js" } } };
-  });
+  return pack("client", target, addClient);
 }
 
 /** Packs `kv` and returns the archive's path. */
 export function packCli(target: string): Promise<string> {
-  return pack("cli", target, (directory) => {
+  return pack("cli", target, async (directory) => {
+    await bundle("cli", join(directory, "dist"));
     cpSync(join(root, "cli/bin"), join(directory, "bin"), { recursive: true });
     // The name `kubectl-kv` makes the same program a kubectl plugin.
     return { bin: { kv: "bin/kv.js", "kubectl-kv": "bin/kv.js" } };

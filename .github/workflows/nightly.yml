@@ -42,6 +42,8 @@ jobs:
           - kubernetes-on-kvcluster/api-server
           - ordinary-clients
           - slow-links
+          - slowness
+          - packages
           - conformance
           - ecosystem
           - newcomer release

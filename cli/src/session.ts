@@ -133,8 +133,14 @@ export class Session {
     const { stdin, stderr } = this.streams;
     await write(stderr, question);
     const { createInterface } = await import("node:readline");
-    for await (const response of createInterface({ input: stdin })) return response;
-    return null;
+    const lines = createInterface({ input: stdin });
+    try {
+      for await (const response of lines) return response;
+      return null;
+    } finally {
+      // A terminal that is still being read would keep the process alive.
+      lines.close();
+    }
   }
 
   async printText(text: string): Promise<void> {

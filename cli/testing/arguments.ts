@@ -59,6 +59,7 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   cas: [
     [key, count, value],
     [key, "absent", value],
+    [key, count, value, "--ttl", slot("ttl", "5000")],
   ],
   batch: [[slot("verb", "put"), key, value, slot("verb", "delete"), slot("key", "l")]],
   lock: [["--ttl", slot("count", "5000"), slot("name", "job"), "--", "true"]],

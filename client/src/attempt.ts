@@ -5,7 +5,7 @@
 import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/protocol";
 import { KVClientError, ResponseTooLargeError, UnknownOutcomeError } from "./errors.ts";
 import { decodeProblem } from "./http/decode-response.ts";
-import { type ExchangeOutcome, type HttpResponse, QueuedTooLongError } from "./http/exchange.ts";
+import { type ExchangeOutcome, type HttpResponse, QueuedTooLongError } from "./http/transport.ts";
 import type { AttemptOutcome } from "./picking/picker.ts";
 import type { AttemptFailure, RequestKind, RetryVerdict } from "./picking/retry-policy.ts";
 

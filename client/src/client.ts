@@ -1,6 +1,7 @@
 /** The client library's main class. docs/reference/client.md is generated from its docstrings. */
 
 import { hostname } from "node:os";
+import { pid } from "node:process";
 import type {
   BatchResponse,
   ClusterMember,
@@ -12,7 +13,6 @@ import type {
   Readiness,
   StateHash,
 } from "@kvcluster/protocol";
-import type { Agent } from "undici";
 import {
   bytesRule,
   callOptionsOf,
@@ -24,7 +24,7 @@ import {
 } from "./argument-checks.ts";
 import { ClusterAdmin } from "./cluster-admin.ts";
 import { type BarrierOptions, waitAtBarrier } from "./concurrency/barrier.ts";
-import { type IncrementOptions, incrementChecks, incrementKey } from "./concurrency/counter.ts";
+import { Counters, type IncrementOptions, incrementChecks } from "./concurrency/counter.ts";
 import {
   type ElectionOptions,
   electionChecks,
@@ -38,7 +38,7 @@ import { type CacheOptions, openCache, type RangeCache } from "./concurrency/ran
 import { createTokenSource, type TokenSource } from "./credentials.ts";
 import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
-import { type ConnectionSettings, createAgent } from "./http/connections.ts";
+import { createTransport } from "./http/connections.ts";
 import {
   decodeBatch,
   decodeCluster,
@@ -54,9 +54,9 @@ import {
   decodeTransaction,
   type EntryPage,
 } from "./http/decode-documents.ts";
-import type { HttpResponse } from "./http/exchange.ts";
+import type { HttpResponse, Transport } from "./http/transport.ts";
 import { LeaderTracker } from "./leader-tracker.ts";
-import { grantLease, Lease, type LeaseOptions, Leases } from "./lease.ts";
+import { encodeWithLeases, grantLease, Lease, type LeaseOptions, Leases } from "./lease.ts";
 import { logIn } from "./login.ts";
 import {
   type CallOptions,
@@ -67,6 +67,7 @@ import {
   parseEndpoints,
   resolveLimits,
 } from "./options.ts";
+import { effectOfDelete } from "./own-writes.ts";
 import type { EndpointView } from "./picking/endpoint.ts";
 import { defaultPickerSettings, Picker } from "./picking/picker.ts";
 import { Requester } from "./requester.ts";
@@ -74,10 +75,14 @@ import {
   type BatchItem,
   batchBody,
   type CompareAndSetResult,
+  checkExpiry,
   conditionHeaders,
   type DeleteOptions,
   deleteChecks,
   deletePath,
+  type EncodeLease,
+  type Expiry,
+  expiryChecks,
   type GetOptions,
   jsonBody,
   jsonHeaders,
@@ -94,10 +99,11 @@ import {
 } from "./requests.ts";
 import { type ShardOptions, shardRule, toShard } from "./shard-options.ts";
 import { openSnapshot, type SnapshotOptions, type SnapshotStream } from "./snapshot-stream.ts";
-import { type Transaction, type TransactionResult, toRequest } from "./transactions.ts";
-import { type RevisionChanges, type WatchOptions, watchChanges } from "./watch.ts";
+import { hasChanges, type Transaction, type TransactionResult, toRequest } from "./transactions.ts";
+import { type WatchOptions, watchChanges } from "./watch.ts";
+import { startWatch, type Watch } from "./watch-handle.ts";
 
-const WATCHES_PER_ENDPOINT_MAX = 10_000;
+const STREAMS_PER_ENDPOINT_MAX = 10_000;
 
 /**
  * A client for one node, several nodes or a load balancer. Share one client within a process: it
@@ -113,14 +119,14 @@ export class KVStoreClient implements AsyncDisposable {
   readonly admin: ClusterAdmin;
   /** Leases by ID, without automatic renewal. */
   readonly leases: Leases;
-  readonly #agent: Agent;
-  #watchAgent: Agent | null = null;
+  /** Separate pools, so that neither streams nor a burst of calls can starve the others. */
+  readonly #transports: Readonly<Record<"calls" | "urgent" | "streams", Transport>>;
+  readonly #counters = new Counters(this);
   readonly #picker: Picker;
   readonly #tokens: TokenSource;
   readonly #leader: LeaderTracker;
   readonly #requester: Requester;
   readonly #limits: ClientLimits;
-  readonly #createAgent: (settings: ConnectionSettings) => Agent;
 
   /**
    * Creates a client. It connects on the first request.
@@ -139,13 +145,21 @@ export class KVStoreClient implements AsyncDisposable {
     const urls = parseEndpoints(options.endpoints, options.tls);
     const clock = { nowMs: () => performance.now(), random: () => Math.random() };
     this.#limits = limits;
-    this.#createAgent = (settings) => createAgent(settings, checkTls(options.tls), options.connect);
+    const poolOf = (connectionsPerEndpointMax: number): Transport => {
+      const settings = { ...connectionSettings(limits), connectionsPerEndpointMax };
+      return createTransport(settings, checkTls(options.tls), options.connect);
+    };
     this.#picker = new Picker(urls, defaultPickerSettings, clock);
     this.#tokens = createTokenSource(options.auth ?? null, (user) => logIn(this.#requester, user));
-    this.#agent = this.#createAgent(connectionSettings(limits));
-    this.#leader = new LeaderTracker(this.#agent, this.#picker, limits);
+    this.#transports = {
+      calls: poolOf(limits.connectionsPerEndpointMax),
+      urgent: poolOf(limits.connectionsPerEndpointMax),
+      streams: poolOf(STREAMS_PER_ENDPOINT_MAX),
+    };
+    this.#leader = new LeaderTracker(this.#transports.urgent, this.#picker, limits);
     this.#requester = new Requester({
-      dispatcher: this.#agent,
+      transport: this.#transports.calls,
+      urgentTransport: this.#transports.urgent,
       picker: this.#picker,
       tokens: this.#tokens,
       leader: this.#leader,
@@ -184,7 +198,7 @@ export class KVStoreClient implements AsyncDisposable {
    */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<PutResponse> {
     const callOptions = callOptionsOf(options, setChecks);
-    const response = await this.#requester.send(
+    const sent = this.#requester.send(
       {
         kind: "idempotentWrite",
         method: "PUT",
@@ -197,7 +211,8 @@ export class KVStoreClient implements AsyncDisposable {
       },
       callOptions,
     );
-    return decodePut(response);
+    const effectOf = ({ revision }: PutResponse) => ({ revision, hasChanged: true });
+    return await this.#requester.writes.track(sent.then(decodePut), effectOf);
   }
 
   /**
@@ -225,10 +240,11 @@ export class KVStoreClient implements AsyncDisposable {
   async compareAndSet(
     key: Bytes,
     expected: number | null,
-    change: { readonly value: Bytes } & CallOptions,
+    change: { readonly value: Bytes } & Expiry & CallOptions,
   ): Promise<CompareAndSetResult> {
     const condition = expected === null ? { ifAbsent: true } : { ifRevision: expected };
-    const options = { ...callOptionsOf(change, { value: bytesRule }), ...condition };
+    const callOptions = callOptionsOf(change, { value: bytesRule, ...expiryChecks });
+    const options = { ...callOptions, ...checkExpiry(change), ...condition };
     try {
       const { revision, created } = await this.set(key, change.value, options);
       return { type: "set", revision, created };
@@ -248,7 +264,7 @@ export class KVStoreClient implements AsyncDisposable {
    */
   async delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteResponse> {
     const callOptions = callOptionsOf(options, deleteChecks);
-    const response = await this.#requester.send(
+    const sent = this.#requester.send(
       {
         kind: "idempotentWrite",
         method: "DELETE",
@@ -258,7 +274,7 @@ export class KVStoreClient implements AsyncDisposable {
       },
       callOptions,
     );
-    return decodeDelete(response);
+    return await this.#requester.writes.track(sent.then(decodeDelete), effectOfDelete);
   }
 
   /**
@@ -305,7 +321,8 @@ export class KVStoreClient implements AsyncDisposable {
    */
   async deleteRange(range: RangeToDelete, options: CallOptions = {}): Promise<DeleteResponse> {
     const call = { kind: "idempotentWrite", method: "DELETE", path: deletePath(range) } as const;
-    return decodeDelete(await this.#requester.send(call, options));
+    const sent = this.#requester.send(call, options);
+    return await this.#requester.writes.track(sent.then(decodeDelete), effectOfDelete);
   }
 
   /**
@@ -320,7 +337,11 @@ export class KVStoreClient implements AsyncDisposable {
    * ]);
    */
   async batch(items: readonly BatchItem[], options: CallOptions = {}): Promise<BatchResponse> {
-    return decodeBatch(await this.#post("/v1/batch", batchBody(items), options));
+    const sent = this.#post("/v1/batch", (leaseOf) => batchBody(items, leaseOf), options);
+    return await this.#requester.writes.track(sent.then(decodeBatch), (result) => ({
+      revision: result.revision,
+      hasChanged: result.puts + result.deletes > 0,
+    }));
   }
 
   /**
@@ -337,13 +358,20 @@ export class KVStoreClient implements AsyncDisposable {
    * console.log(succeeded);
    */
   async txn(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
-    const body = jsonBody(toRequest(transaction));
-    return decodeTransaction(await this.#post("/v1/txn", body, options));
+    const encode = (leaseOf: EncodeLease) => jsonBody(toRequest(transaction, leaseOf));
+    const sent = this.#post("/v1/txn", encode, options);
+    return await this.#requester.writes.track(sent.then(decodeTransaction), (result) => ({
+      revision: result.revision,
+      hasChanged: hasChanges(result),
+    }));
   }
 
   /**
    * Yields the changes of a key or a range in revision order, each exactly once. Resumes on another
    * node after a failure. Ends when the loop is left or `options.signal` is aborted.
+   *
+   * The watch starts at once, and has every successful write that this client begins after the
+   * call. Once you have awaited it, it has all later writes of other clients, too.
    *
    * @throws REVISION_COMPACTED if changes were compacted before they were delivered, or if the
    *   cluster was recreated. List the range again, or use `cache`, which does that.
@@ -352,15 +380,14 @@ export class KVStoreClient implements AsyncDisposable {
    *   console.log(revision, changes.length);
    * }
    */
-  watch(options: WatchOptions = {}): AsyncGenerator<RevisionChanges, void, void> {
-    // Watches get their own connection pool, so that they can't starve other requests.
-    this.#watchAgent ??= this.#createAgent({
-      ...connectionSettings(this.#limits),
-      connectionsPerEndpointMax: WATCHES_PER_ENDPOINT_MAX,
-    });
-    const parts = { picker: this.#picker, tokens: this.#tokens, limits: this.#limits };
-    const { closing } = this.#requester;
-    return watchChanges({ ...parts, agent: this.#watchAgent, closing }, options);
+  watch(options: WatchOptions = {}): Watch {
+    const { closing, writes } = this.#requester;
+    const parts = { picker: this.#picker, tokens: this.#tokens, limits: this.#limits, writes };
+    const transport = this.#transports.streams;
+    return startWatch(
+      (control) => watchChanges({ ...parts, ...control, transport, closing }, options),
+      this.#limits.timeoutMs,
+    );
   }
 
   /**
@@ -390,7 +417,7 @@ export class KVStoreClient implements AsyncDisposable {
    */
   async lock(name: string, options: LockOptions): Promise<Lock> {
     callOptionsOf(options, lockChecks);
-    return await takeLock(this, name, { ...options, value: `${hostname()}, pid ${process.pid}` });
+    return await takeLock(this, name, { ...options, value: `${hostname()}, pid ${pid}` });
   }
 
   /**
@@ -456,7 +483,7 @@ export class KVStoreClient implements AsyncDisposable {
 
   /**
    * Atomically adds to a counter: a key whose value is a decimal integer. A missing key counts as
-   * 0.
+   * 0. The key keeps its lease by default. Concurrent increments may share one revision.
    *
    * @returns The new value.
    * @throws INVALID_ARGUMENT if the old or the new value isn't a safe integer.
@@ -466,7 +493,8 @@ export class KVStoreClient implements AsyncDisposable {
   async increment(key: Bytes, options: IncrementOptions = {}): Promise<number> {
     const callOptions = callOptionsOf(options, incrementChecks);
     const { timeoutMs } = this.#limits;
-    return await incrementKey(this, key, { by: options.by ?? 1, timeoutMs, ...callOptions });
+    const all = { timeoutMs, ...callOptions, ...checkExpiry(options) };
+    return await this.#counters.increment(toKey(key), options.by ?? 1, all);
   }
 
   /**
@@ -490,7 +518,7 @@ export class KVStoreClient implements AsyncDisposable {
    */
   async compact(revision: number, options: CallOptions = {}): Promise<CompactResponse> {
     check("the revision", revision, revisionRule);
-    return decodeCompact(await this.#post("/v1/compact", jsonBody({ revision }), options));
+    return decodeCompact(await this.#post("/v1/compact", () => jsonBody({ revision }), options));
   }
 
   /**
@@ -563,7 +591,7 @@ export class KVStoreClient implements AsyncDisposable {
     const token = await this.#tokens.token(callOptions.signal);
     const parts = { picker: this.#picker, token, limits: this.#limits };
     const request = { ...parts, ...options, ...callOptions };
-    return await openSnapshot(this.#agent, request);
+    return await openSnapshot(this.#transports.streams, request);
   }
 
   /**
@@ -596,8 +624,7 @@ export class KVStoreClient implements AsyncDisposable {
   async close(): Promise<void> {
     this.#requester.close();
     await this.#leader.idle();
-    await this.#agent.destroy();
-    await this.#watchAgent?.destroy();
+    await Promise.all(Object.values(this.#transports).map((one) => one.destroy()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -611,10 +638,18 @@ export class KVStoreClient implements AsyncDisposable {
     );
   }
 
-  #post(path: string, body: Uint8Array, options: CallOptions): Promise<HttpResponse> {
+  async #post(
+    path: string,
+    encode: (leaseOf: EncodeLease) => Uint8Array,
+    options: CallOptions,
+  ): Promise<HttpResponse> {
+    const { timeoutMs = this.#limits.timeoutMs } = callOptionsOf(options, {});
+    const deadlineMs = performance.now() + timeoutMs;
+    const body = await encodeWithLeases(this.#requester, encode, options);
     // Send every POST with an idempotency key, except a compaction, which the node would reject.
     const kind = path === "/v1/compact" ? "write" : "idempotentWrite";
     const call = { kind, method: "POST", path, headers: jsonHeaders, body } as const;
-    return this.#requester.send(call, options);
+    const remainingMs = Math.max(1, deadlineMs - performance.now());
+    return await this.#requester.send(call, { ...options, timeoutMs: remainingMs });
   }
 }

@@ -60,7 +60,7 @@ import {
   decodeUser,
   decodeUsers,
 } from "./http/decode-documents.ts";
-import type { HttpResponse } from "./http/exchange.ts";
+import type { HttpResponse } from "./http/transport.ts";
 import { type CallOptions, defaultClientLimits } from "./options.ts";
 import type { Requester } from "./requester.ts";
 import { jsonBody, jsonHeaders } from "./requests.ts";

@@ -3,9 +3,11 @@
  * service-account token), minted here from the cluster's secret, or returned by a login. Tokens,
  * secrets and passwords never reach an error message.
  */
+
 import { readFile, stat } from "node:fs/promises";
 import type { KvClaim, LoginRequest, LoginResponse } from "@kvcluster/protocol";
 import { KVClientError } from "./errors.ts";
+import { unlessAborted } from "./pause.ts";
 import type { MintOptions } from "./token.ts";
 
 /** The source of the bearer token that every request carries. */
@@ -165,13 +167,8 @@ class LoginTokenSource implements TokenSource {
     this.#pending ??= this.#fetch().finally(() => {
       this.#pending = null;
     });
-    const { promise, resolve, reject } = Promise.withResolvers<string>();
-    const abort = (): void =>
-      reject(new KVClientError("ABORTED", { message: "aborted during a login" }));
-    this.#pending.then(resolve, reject);
-    if (signal?.aborted) abort();
-    signal?.addEventListener("abort", abort);
-    return await promise.finally(() => signal?.removeEventListener("abort", abort));
+    const aborted = () => new KVClientError("ABORTED", { message: "aborted during a login" });
+    return await unlessAborted(this.#pending, signal, aborted);
   }
 
   renew(): boolean {
@@ -263,7 +260,7 @@ export async function readSecret(path: string): Promise<Uint8Array> {
   throw new KVClientError("CREDENTIALS", { message });
 }
 
-export function withoutLineBreak(bytes: Buffer): Uint8Array {
+export function withoutLineBreak(bytes: Uint8Array): Uint8Array {
   const lineFeed = bytes.at(-1) === 0x0a ? 1 : 0;
   const carriageReturn = lineFeed === 1 && bytes.at(-2) === 0x0d ? 1 : 0;
   return bytes.subarray(0, bytes.length - lineFeed - carriageReturn);

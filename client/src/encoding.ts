@@ -1,4 +1,5 @@
-/** Converts bytes to text and base64. It has no imports, so that `kv` can load it early. */
+/** Converts bytes to text and base64. It imports little, so that `kv` can load it early. */
+export { fromBase64, toBase64 } from "./base64.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -10,12 +11,4 @@ export function textOf(bytes: Uint8Array): string | null {
     // The bytes aren't valid UTF-8.
     return null;
   }
-}
-
-export function toBase64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64");
-}
-
-export function fromBase64(text: string): Uint8Array {
-  return Buffer.from(text, "base64");
 }

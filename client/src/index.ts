@@ -1,4 +1,4 @@
-/** Exports of @kvcluster/client: what other packages may use is exported here by name. */
+/** What the npm package exports. docs/reference/client.md describes it. */
 
 export type {
   BackupProblem,
@@ -39,16 +39,8 @@ export {
   type KVClientErrorDetails,
   UnknownOutcomeError,
 } from "./errors.ts";
-export {
-  type Connect,
-  type ConnectionSettings,
-  createAgent,
-} from "./http/connections.ts";
 export type { EntryPage, LeaseDetails } from "./http/decode-documents.ts";
-export { decodeProblem } from "./http/decode-response.ts";
-export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/probe.ts";
-export type { TlsSettings } from "./http/secure.ts";
-export { leadersAmong, type ProbedEndpoint } from "./leader-tracker.ts";
+export type { Connect, TlsSettings } from "./http/secure.ts";
 export type { Leases } from "./lease.ts";
 export { Lease, type LeaseOptions } from "./lease.ts";
 export {
@@ -59,27 +51,11 @@ export {
   parseEndpoints,
 } from "./options.ts";
 export type { EndpointHealth, EndpointView } from "./picking/endpoint.ts";
-export {
-  type AttemptOutcome,
-  defaultPickerSettings,
-  isAboutCluster,
-  type Picked,
-  Picker,
-  type PickerClock,
-  type PickerSettings,
-  type PickRequest,
-} from "./picking/picker.ts";
-export {
-  type AttemptFailure,
-  judge,
-  type RequestKind,
-  RetryBudget,
-  type RetryVerdict,
-} from "./picking/retry-policy.ts";
 export type {
   BatchItem,
   CompareAndSetResult,
   DeleteOptions,
+  Expiry,
   GetOptions,
   KeyRange,
   ListOptions,
@@ -101,3 +77,4 @@ export type {
   TransactionResult,
 } from "./transactions.ts";
 export type { KeyChange, RevisionChanges, WatchOptions } from "./watch.ts";
+export type { Watch } from "./watch-handle.ts";

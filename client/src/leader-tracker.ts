@@ -3,8 +3,9 @@
  * It refreshes on demand instead of on a timer, and no request waits for it. Nodes that are
  * unresponsive or unready get no requests while others are ready.
  */
-import type { Dispatcher } from "undici";
+
 import { type ProbeOutcome, probeReadiness } from "./http/probe.ts";
+import type { Transport } from "./http/transport.ts";
 import type { Picker } from "./picking/picker.ts";
 
 export interface LeaderTrackerSettings {
@@ -19,7 +20,7 @@ const SUSPECT_REFRESH_MS = 250;
 export const SLOW_ATTEMPT_MS = 500;
 
 export class LeaderTracker {
-  readonly #dispatcher: Dispatcher;
+  readonly #transport: Transport;
   readonly #picker: Picker;
   readonly #settings: LeaderTrackerSettings;
   #refreshing: Promise<void> | null = null;
@@ -27,8 +28,8 @@ export class LeaderTracker {
   #isSuspect = false;
   readonly #leftOut = new Set<string>();
 
-  constructor(dispatcher: Dispatcher, picker: Picker, settings: LeaderTrackerSettings) {
-    this.#dispatcher = dispatcher;
+  constructor(transport: Transport, picker: Picker, settings: LeaderTrackerSettings) {
+    this.#transport = transport;
     this.#picker = picker;
     this.#settings = settings;
   }
@@ -68,7 +69,7 @@ export class LeaderTracker {
 
   async #probe(url: string): Promise<ProbedEndpoint> {
     const responded = this.#responded(url);
-    const outcome = await probeReadiness(this.#dispatcher, url, this.#settings.probeTimeoutMs);
+    const outcome = await probeReadiness(this.#transport, url, this.#settings.probeTimeoutMs);
     // A node that fails the probe but responds to other requests counts as busy, not down.
     const isBusy = outcome.type === "unreachable" && this.#responded(url) !== responded;
     if (outcome.type !== "ready" && !isBusy) {

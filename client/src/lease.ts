@@ -14,11 +14,12 @@ import {
   decodeLeaseSummary,
   type LeaseDetails,
 } from "./http/decode-documents.ts";
-import type { HttpResponse } from "./http/exchange.ts";
+import type { HttpResponse } from "./http/transport.ts";
 import type { CallOptions } from "./options.ts";
+import { effectOfDelete } from "./own-writes.ts";
 import { pause } from "./pause.ts";
 import type { Requester } from "./requester.ts";
-import { jsonBody, jsonHeaders } from "./requests.ts";
+import { checkExpiry, type EncodeLease, jsonBody, jsonHeaders } from "./requests.ts";
 
 const idRule: Check = (id) =>
   typeof id === "string" && /^\d{1,20}$/.test(id) ? null : "the ID of a lease, as text";
@@ -84,8 +85,7 @@ export class Leases {
    */
   async revoke(id: string, options: CallOptions = {}): Promise<DeleteResponse | null> {
     pathOf(id);
-    const response = await revokeLease(this.#requester, id, callOptionsOf(options, {}));
-    return response.status === 404 ? null : decodeDelete(response);
+    return await revokeLease(this.#requester, id, callOptionsOf(options, {}));
   }
 
   /**
@@ -203,7 +203,10 @@ export class Lease implements AsyncDisposable {
     const timeoutMs = Math.max(1, this.ttlMs / RENEWALS_PER_TTL);
     try {
       const call = { kind: "read", method: "POST", path, prefersLeader: true } as const;
-      const response = await this.#requester.send(call, { signal, timeoutMs });
+      const response = await this.#requester.send(
+        { ...call, isUrgent: true },
+        { signal, timeoutMs },
+      );
       this.#endsAtMs = sentAtMs + decodeLeaseRenewal(response).remainingMs;
       this.#watchEnd();
       return true;
@@ -245,10 +248,12 @@ export async function revokeLease(
   requester: Requester,
   id: string,
   options: CallOptions,
-): Promise<HttpResponse> {
+): Promise<DeleteResponse | null> {
   // Revoking is idempotent, so it's retried like a read.
   const call = { kind: "read", method: "DELETE", path: `/v1/leases/${id}`, accept: [404] } as const;
-  return await requester.send(call, options);
+  const decode = (response: HttpResponse) =>
+    response.status === 404 ? null : decodeDelete(response);
+  return await requester.writes.track(requester.send(call, options).then(decode), effectOfDelete);
 }
 
 /** Returns a random lease ID, so the client can retry or revoke a grant that got no response. */
@@ -298,4 +303,31 @@ export async function grantLease(
     }
     throw error;
   }
+}
+
+/**
+ * Encodes a request with several puts. If the request is valid, this grants one lease for each
+ * distinct `ttlMs` in it. A lease that stays unused expires.
+ */
+export async function encodeWithLeases(
+  requester: Requester,
+  encode: (leaseOf: EncodeLease) => Uint8Array,
+  options: CallOptions,
+): Promise<Uint8Array> {
+  const leases = new Map<number, string>();
+  const leaseOf: EncodeLease = (put) => {
+    const { ttlMs, ...rest } = checkExpiry(put);
+    if (ttlMs === undefined) return rest;
+    const lease = leases.get(ttlMs) ?? "";
+    leases.set(ttlMs, lease);
+    return { lease };
+  };
+  const body = encode(leaseOf);
+  if (leases.size === 0) return body;
+  await Promise.all(
+    Array.from(leases.keys(), async (ttlMs) => {
+      leases.set(ttlMs, (await grantLease(requester, { ...options, ttlMs })).id);
+    }),
+  );
+  return encode(leaseOf);
 }

@@ -2,9 +2,9 @@
 
 import type { Auth } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
-import type { Connect, ConnectionSettings } from "./http/connections.ts";
 import { normalizeEndpoint } from "./http/probe.ts";
-import type { TlsSettings } from "./http/secure.ts";
+import type { Connect, TlsSettings } from "./http/secure.ts";
+import type { ConnectionSettings } from "./http/transport.ts";
 import { TIMER_MS_MAX } from "./pause.ts";
 
 /** Timeouts and bounds of a client. Durations are in milliseconds. */
@@ -35,7 +35,10 @@ export interface ClientLimits {
   readonly retryBudgetRatio: number;
   /** Maximum concurrent calls. More are rejected with OVERLOADED. */
   readonly callsMax: number;
-  /** Maximum connections to one endpoint, not counting watches. */
+  /**
+   * Maximum connections to one endpoint, for which further calls wait. Renewals of leases have as
+   * many again, and each watch has its own.
+   */
   readonly connectionsPerEndpointMax: number;
   /** Time limit for opening a connection. */
   readonly connectTimeoutMs: number;
@@ -60,7 +63,7 @@ export const defaultClientLimits: ClientLimits = {
   retryBudgetMax: 100,
   retryBudgetRatio: 0.2,
   callsMax: 10_000,
-  connectionsPerEndpointMax: 256,
+  connectionsPerEndpointMax: 32,
   connectTimeoutMs: 2_000,
   idleTimeoutMs: 20_000,
   responseBytesMax: 67_108_864,

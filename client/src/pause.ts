@@ -14,3 +14,17 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
     signal.addEventListener("abort", end, { once: true });
   });
 }
+
+/** Settles like `promise`, or rejects with `error()` as soon as the signal is aborted. */
+export function unlessAborted<T>(
+  promise: Promise<T>,
+  signal: AbortSignal | undefined,
+  error: () => unknown,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(error());
+    if (signal?.aborted) abort();
+    signal?.addEventListener("abort", abort);
+    void promise.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
+  });
+}

@@ -12,7 +12,6 @@ import {
   headers,
   parseEtag,
 } from "@kvcluster/protocol";
-import type { Dispatcher } from "undici";
 import { callOptionsOf } from "./argument-checks.ts";
 import {
   type AttemptView,
@@ -25,9 +24,10 @@ import {
 import type { TokenSource } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
 import { decodeProblem } from "./http/decode-response.ts";
-import { exchange, type HttpResponse } from "./http/exchange.ts";
+import type { HttpResponse, Transport } from "./http/transport.ts";
 import { type LeaderTracker, SLOW_ATTEMPT_MS } from "./leader-tracker.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
+import { OwnWrites } from "./own-writes.ts";
 import { pause } from "./pause.ts";
 import { isAboutCluster, type Picked, type Picker } from "./picking/picker.ts";
 import { backoffMs, judge, type RequestKind, RetryBudget } from "./picking/retry-policy.ts";
@@ -45,6 +45,8 @@ export interface Call {
   readonly isPointRead?: boolean;
   /** Whether the node is silent for a long time by design, so an attempt has no limit of its own. */
   readonly isLong?: boolean;
+  /** Whether the call renews a lease. It has its own connections and is exempt from `callsMax`. */
+  readonly isUrgent?: boolean;
   /** Whether the call is a login, which needs no token and is exempt from `callsMax`. */
   readonly isLogin?: boolean;
   /** Statuses other than 2xx that aren't errors, such as 304, or 404 for a missing key. */
@@ -52,7 +54,9 @@ export interface Call {
 }
 
 export interface RequesterOptions {
-  readonly dispatcher: Dispatcher;
+  readonly transport: Transport;
+  /** Connections for urgent calls, which must not queue behind a burst of others. */
+  readonly urgentTransport: Transport;
   readonly picker: Picker;
   readonly tokens: TokenSource;
   readonly leader: LeaderTracker;
@@ -86,6 +90,7 @@ type Step =
 const LAST_WRITE_MS = 20;
 
 export class Requester {
+  readonly writes: OwnWrites = new OwnWrites();
   readonly #parts: RequesterOptions;
   readonly #budget: RetryBudget;
   /** The budget for retries that wait for a shard, so that they can't use up those of others. */
@@ -121,7 +126,7 @@ export class Requester {
     const { limits } = this.#parts;
     const { timeoutMs = limits.timeoutMs, signal } = callOptionsOf(options, {});
     if (this.#closing.signal.aborted) throw closedError();
-    if (this.#calls >= limits.callsMax && call.isLogin !== true) {
+    if (this.#calls >= limits.callsMax && call.isLogin !== true && call.isUrgent !== true) {
       throw new KVClientError("OVERLOADED", {
         message: `${this.#calls} calls are under way (limits.callsMax)`,
         retryable: true,
@@ -238,7 +243,7 @@ export class Requester {
   }
 
   async #exchange(state: CallState, picked: Picked, token: string | null): Promise<AttemptView> {
-    const { dispatcher, leader, limits } = this.#parts;
+    const { transport, urgentTransport, leader, limits } = this.#parts;
     const { call } = state;
     const remainingMs = Math.max(1, state.deadlineMs - performance.now());
     const isReadWithOthers =
@@ -249,18 +254,19 @@ export class Requester {
     // Give the attempt its own timeout only if that's before the call's deadline. A timer for the
     // same moment could fire first, and the caller would see a broken connection, not a timeout.
     const attempt = new AbortController();
-    const timer =
+    const startTimer = () =>
       attemptMs < remainingMs
         ? setTimeout(
             () => attempt.abort(new Error(`no response within ${attemptMs} ms`)),
             attemptMs,
           )
         : undefined;
+    let timer = startTimer();
     const slow = setInterval(() => {
       leader.suspect();
       leader.refreshWhenStale();
     }, SLOW_ATTEMPT_MS);
-    const outcome = await exchange(dispatcher, {
+    const outcome = await (call.isUrgent ? urgentTransport : transport).exchange({
       origin: picked.url,
       method: call.method,
       path: call.path,
@@ -270,7 +276,8 @@ export class Requester {
       signal: AbortSignal.any([state.signal, attempt.signal]),
       // Progress restarts the attempt's timer, so a large value on a slow link doesn't time out.
       onProgress: () => {
-        timer?.refresh();
+        clearTimeout(timer);
+        timer = startTimer();
         clearInterval(slow);
       },
     });

@@ -80,11 +80,14 @@ test("a list with a delimiter sends it in the query", () => {
 });
 
 test("a batch carries keys as text or base64 and values in base64", () => {
-  const body = batchBody([
-    { type: "put", key: "a", value: "1" },
-    { type: "put", key: new Uint8Array([0xff]), value: new Uint8Array([0]) },
-    { type: "delete", key: "b" },
-  ]);
+  const body = batchBody(
+    [
+      { type: "put", key: "a", value: "1" },
+      { type: "put", key: new Uint8Array([0xff]), value: new Uint8Array([0]) },
+      { type: "delete", key: "b" },
+    ],
+    () => ({}),
+  );
   assert.deepEqual(JSON.parse(Buffer.from(body).toString()), {
     operations: [
       { type: "put", key: "a", value: "MQ==" },

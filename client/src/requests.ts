@@ -42,20 +42,25 @@ export const readChecks: Checks<ReadOptions> = {
 /** Options of `get`. */
 export interface GetOptions extends ReadOptions {}
 
-/** Options of `set`. At most one condition is allowed, and only one of `lease` and `ttlMs`. */
-export interface SetOptions extends CallOptions {
+/**
+ * When a key expires. Every way to write a value takes one of these. With neither, the key becomes
+ * permanent, except that `increment` keeps its lease.
+ */
+export interface Expiry {
+  /** The ID of a lease to attach the key to, or "kept" to keep its lease. */
+  readonly lease?: string;
+  /** Deletes the key this many milliseconds after the write, through a new lease. */
+  readonly ttlMs?: number;
+}
+
+/** Options of `set`. At most one condition is allowed. */
+export interface SetOptions extends CallOptions, Expiry {
   /** Writes only if the key's `modRevision` equals this. */
   readonly ifRevision?: number;
   /** Writes only if the key doesn't exist. */
   readonly ifAbsent?: boolean;
   /** Writes only if the key exists. */
   readonly ifExists?: boolean;
-  /**
-   * The ID of a lease to attach the key to, or "kept" to keep its lease. By default it has none.
-   */
-  readonly lease?: string;
-  /** Deletes the key after this many milliseconds, through a lease of its own. */
-  readonly ttlMs?: number;
 }
 
 /** The result of `compareAndSet`. */
@@ -64,15 +69,19 @@ export type CompareAndSetResult =
   /** The comparison failed. `revision` is the key's current modRevision, or 0 if it's absent. */
   | { readonly type: "conflict"; readonly revision: number };
 
-export const setChecks: Checks<SetOptions> = {
-  ifRevision: revisionRule,
-  ifAbsent: flagRule,
-  ifExists: flagRule,
+export const expiryChecks: Checks<Expiry> = {
   lease: (value) =>
     value === "kept" || (typeof value === "string" && /^\d{1,20}$/.test(value))
       ? null
       : 'the ID of a lease or "kept"',
   ttlMs: ttlRule,
+};
+
+export const setChecks: Checks<SetOptions> = {
+  ifRevision: revisionRule,
+  ifAbsent: flagRule,
+  ifExists: flagRule,
+  ...expiryChecks,
 };
 
 /** Options of `delete`. At most one condition is allowed. */
@@ -136,7 +145,7 @@ export const listChecks: Checks<ListOptions> = {
 
 /** One operation of `batch`. */
 export type BatchItem =
-  | { readonly type: "put"; readonly key: Bytes; readonly value: Bytes }
+  | ({ readonly type: "put"; readonly key: Bytes; readonly value: Bytes } & Expiry)
   | { readonly type: "delete"; readonly key: Bytes };
 
 export const jsonHeaders: Readonly<Record<string, string>> = { "content-type": "application/json" };
@@ -178,11 +187,22 @@ export function conditionHeaders(
   return ifExists ? { "if-match": "*" } : {};
 }
 
+/**
+ * Returns just the `lease` or `ttlMs` of a write.
+ * @throws KVClientError INVALID_ARGUMENT if it has both
+ */
+export function checkExpiry({ lease, ttlMs }: Expiry): Expiry {
+  if (lease === undefined) return ttlMs === undefined ? {} : { ttlMs };
+  if (ttlMs === undefined) return { lease };
+  throw invalidArgument("lease and ttlMs exclude each other");
+}
+
+/** Returns the `lease` field for a put in a batch or a transaction. */
+export type EncodeLease = (put: Expiry) => { readonly lease?: string };
+
 /** Returns the query string for a write's `lease` or `ttlMs` option. */
-export function leaseQuery({ lease, ttlMs }: SetOptions): string {
-  if (lease !== undefined && ttlMs !== undefined) {
-    throw invalidArgument("lease and ttlMs exclude each other");
-  }
+export function leaseQuery(options: Expiry): string {
+  const { lease, ttlMs } = checkExpiry(options);
   return queryOf({ lease: lease ?? null, ttl: ttlMs === undefined ? null : String(ttlMs) });
 }
 
@@ -269,19 +289,19 @@ export function listPath(options: ListOptions, next: string | null, remaining: n
   })}`;
 }
 
-const putChecks = { type: () => null, key: bytesRule, value: bytesRule };
+const putChecks = { type: () => null, key: bytesRule, value: bytesRule, ...expiryChecks };
 const deleteItemChecks = {
   type: (type: unknown) => (type === "delete" ? null : '"put" or "delete"'),
   key: bytesRule,
 };
 
-export function batchBody(items: readonly BatchItem[]): Uint8Array {
+export function batchBody(items: readonly BatchItem[], leaseOf: EncodeLease): Uint8Array {
   if (!Array.isArray(items)) throw invalidArgument("a batch needs an array of operations");
   const operations: readonly BatchOperation[] = items.map((item: BatchItem) => {
     checkFields("an operation", item, item?.type === "put" ? putChecks : deleteItemChecks);
     const key = toJsonKey(item.key);
     return item.type === "put"
-      ? { type: "put", ...key, value: toBase64(toBytes(item.value)) }
+      ? { type: "put", ...key, value: toBase64(toBytes(item.value)), ...leaseOf(item) }
       : { type: "delete", ...key };
   });
   return jsonBody({ operations });

@@ -2,12 +2,11 @@
 import { Readable } from "node:stream";
 import { crc32 } from "node:zlib";
 import { BACKUP_END_BYTES, concernsNode, headers, isBackupEnd } from "@kvcluster/protocol";
-import type { Agent } from "undici";
 import { describeError } from "./attempt.ts";
 import { KVClientError } from "./errors.ts";
 import { decodeCluster } from "./http/decode-documents.ts";
-import { exchange } from "./http/exchange.ts";
 import { rejectionOf } from "./http/rejection.ts";
+import type { Transport } from "./http/transport.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
 import type { Picked, Picker } from "./picking/picker.ts";
 import { nodeTimeoutMs } from "./requester.ts";
@@ -76,13 +75,13 @@ const PATH = "/v1/maintenance/snapshot";
  * @throws KVClientError of the last endpoint that was tried
  */
 export async function openSnapshot(
-  agent: Agent,
+  transport: Transport,
   request: SnapshotRequest,
 ): Promise<SnapshotStream> {
   const { picker, limits, signal } = request;
   const deadlineMs = performance.now() + (request.timeoutMs ?? limits.timeoutMs);
   const isStale = request.consistency === "stale";
-  const ranked = isStale ? await rankByLog(agent, request) : [];
+  const ranked = isStale ? await rankByLog(transport, request) : [];
   const order = ranked.length > 0 ? ranked : picker.urls;
   const tried = new Set<string>();
   for (;;) {
@@ -97,7 +96,7 @@ export async function openSnapshot(
     const shares = isStale || endpointsLeft === 0 ? 1 : 2;
     const attemptMs = Math.max(1, Math.floor((deadlineMs - performance.now()) / shares));
     try {
-      return await openAt(agent, picked, { ...request, attemptMs });
+      return await openAt(transport, picked, { ...request, attemptMs });
     } catch (error) {
       const isOver = endpointsLeft === 0 || performance.now() >= deadlineMs || signal?.aborted;
       if (isOver === true || !isWorthAnotherEndpoint(error)) throw error;
@@ -113,13 +112,16 @@ function isWorthAnotherEndpoint(error: unknown): boolean {
 }
 
 /** Returns the endpoints that are cluster members, most up-to-date log first (Raft §5.4.1). */
-async function rankByLog(agent: Agent, request: SnapshotRequest): Promise<readonly string[]> {
+async function rankByLog(
+  transport: Transport,
+  request: SnapshotRequest,
+): Promise<readonly string[]> {
   const { picker, token, limits, signal } = request;
   if (picker.urls.length === 1) return [];
   const timeoutMs = Math.floor((request.timeoutMs ?? limits.timeoutMs) / 2);
   const signals = [AbortSignal.timeout(timeoutMs), ...(signal === undefined ? [] : [signal])];
   const ask = async (origin: string) => {
-    const outcome = await exchange(agent, {
+    const outcome = await transport.exchange({
       ...{ origin, method: "GET", path: "/v1/cluster", body: null },
       headers: authorizationOf(token),
       responseBytesMax: limits.responseBytesMax,
@@ -145,20 +147,19 @@ function authorizationOf(token: string | null): Record<string, string> {
 }
 
 async function openAt(
-  agent: Agent,
+  transport: Transport,
   picked: Picked,
   request: SnapshotRequest & { readonly attemptMs: number },
 ): Promise<SnapshotStream> {
   const { token, attemptMs, signal } = request;
   const startedMs = performance.now();
-  const response = await agent
-    .request({
+  const response = await transport
+    .open({
       origin: picked.url,
       path: `${PATH}?consistency=${request.consistency ?? "linearizable"}`,
-      method: "GET",
       headers: { ...authorizationOf(token), [headers.timeoutMs]: String(nodeTimeoutMs(attemptMs)) },
-      headersTimeout: attemptMs,
-      ...(signal === undefined ? {} : { signal }),
+      headersTimeoutMs: attemptMs,
+      signal,
     })
     .catch((cause: unknown) => {
       const why = cause instanceof Error ? describeError(cause) : String(cause);
@@ -173,7 +174,7 @@ async function openAt(
     });
   picked.settle({ type: "responded", latencyMs: performance.now() - startedMs });
   const text = (name: string): string => String(response.headers[name] ?? "");
-  if (response.statusCode === 200) {
+  if (response.status === 200) {
     return {
       body: Readable.from(checkBackup(response.body), { objectMode: false }),
       index: Number(text(headers.snapshotIndex)),

@@ -2,6 +2,7 @@
  * Converts transactions to the API's form and back. Every field is validated first: a condition
  * that was silently dropped would turn a conditional write into an unconditional one.
  */
+
 import type {
   ComparisonOperator,
   JsonRange,
@@ -23,6 +24,7 @@ import {
 } from "./argument-checks.ts";
 import { toBase64 } from "./encoding.ts";
 import { type Bytes, type Entry, toBytes, toJsonKey } from "./entries.ts";
+import { type EncodeLease, type Expiry, expiryChecks } from "./requests.ts";
 
 /** One key, all keys with a prefix, or start ≤ key < end. */
 export type KeyOrRange =
@@ -46,12 +48,12 @@ export type TransactionCondition = KeyOrRange &
 
 /** One operation of a branch. It sees the effects of the operations before it. */
 export type TransactionOperation =
-  | {
+  | (Expiry & {
       readonly type: "put";
       readonly key: Bytes;
       readonly value: Bytes;
       readonly returnPrevious?: boolean;
-    }
+    })
   | (KeyOrRange & { readonly type: "delete"; readonly returnPrevious?: boolean })
   | (KeyOrRange & { readonly type: "get"; readonly limit?: number; readonly keysOnly?: boolean })
   | ({ readonly type: "txn" } & Transaction);
@@ -167,14 +169,25 @@ function toComparison(condition: TransactionCondition): TransactionComparison {
 
 const typeRule: Check = () => null;
 
-function toStep(operation: TransactionOperation): TransactionStep {
+function toStep(operation: TransactionOperation, leaseOf: EncodeLease): TransactionStep {
   const what = "an operation of a transaction";
   switch (operation?.type) {
     case "put": {
-      const checks = { key: bytesRule, value: bytesRule, returnPrevious: flagRule };
+      const checks = {
+        key: bytesRule,
+        value: bytesRule,
+        returnPrevious: flagRule,
+        ...expiryChecks,
+      };
       checkFields(what, operation, { type: typeRule, ...checks });
       const { key, value, returnPrevious = false } = operation;
-      return { type: "put", ...toJsonKey(key), value: toBase64(toBytes(value)), returnPrevious };
+      return {
+        type: "put",
+        ...toJsonKey(key),
+        value: toBase64(toBytes(value)),
+        returnPrevious,
+        ...leaseOf(operation),
+      };
     }
     case "delete": {
       checkFields(what, operation, { type: typeRule, ...rangeChecks, returnPrevious: flagRule });
@@ -194,7 +207,7 @@ function toStep(operation: TransactionOperation): TransactionStep {
     }
     case "txn": {
       const { type, ...transaction } = operation;
-      return { type, ...toRequest(transaction) };
+      return { type, ...toRequest(transaction, leaseOf) };
     }
     default:
       check(`${what}: type`, Object(operation).type, () => '"put", "delete", "get" or "txn"');
@@ -206,12 +219,12 @@ function toStep(operation: TransactionOperation): TransactionStep {
  * Validates and encodes a transaction.
  * @throws KVClientError INVALID_ARGUMENT
  */
-export function toRequest(transaction: Transaction): TransactionRequest {
+export function toRequest(transaction: Transaction, leaseOf: EncodeLease): TransactionRequest {
   checkFields("a transaction", transaction, branchChecks);
   return {
     compare: (transaction.if ?? []).map(toComparison),
-    success: (transaction.do ?? []).map(toStep),
-    failure: (transaction.else ?? []).map(toStep),
+    success: (transaction.do ?? []).map((one) => toStep(one, leaseOf)),
+    failure: (transaction.else ?? []).map((one) => toStep(one, leaseOf)),
   };
 }
 
@@ -241,4 +254,12 @@ function toOperationResult(
     case "txn":
       return { type: "txn", ...toBranchResult(result, toEntry) };
   }
+}
+
+/** Reports whether a transaction put or deleted any key. */
+export function hasChanges({ results }: TransactionBranchResult): boolean {
+  return results.some((one) => {
+    if (one.type === "txn") return hasChanges(one);
+    return one.type === "delete" ? one.deleted > 0 : one.type === "put";
+  });
 }

@@ -10,7 +10,6 @@ import {
   type Problem,
   type WatchedRevision,
 } from "@kvcluster/protocol";
-import type { Agent, Dispatcher } from "undici";
 import {
   bytesRule,
   type Check,
@@ -30,8 +29,10 @@ import { KVClientError, ResponseTooLargeError } from "./errors.ts";
 import { decodeWatchedRevision, type EntryPage, entryOf } from "./http/decode-documents.ts";
 import { rejectionOf } from "./http/rejection.ts";
 import { readServerEvents, type ServerEvent } from "./http/server-events.ts";
+import type { StreamResponse, Transport } from "./http/transport.ts";
 import type { ClientLimits } from "./options.ts";
-import { pause } from "./pause.ts";
+import type { OwnWrites } from "./own-writes.ts";
+import { pause, unlessAborted } from "./pause.ts";
 import type { Picker } from "./picking/picker.ts";
 import { backoffMs } from "./picking/retry-policy.ts";
 import type { KeyRange } from "./requests.ts";
@@ -104,8 +105,16 @@ export interface RevisionChanges {
   readonly changes: readonly KeyChange[];
 }
 
-export interface WatchParts {
-  readonly agent: Agent;
+export interface WatchControl {
+  /** Ends the watch. */
+  readonly stopped: AbortSignal;
+  /** Called when a connection fails. */
+  readonly onError: (error: KVClientError) => void;
+}
+
+export interface WatchParts extends WatchControl {
+  readonly transport: Transport;
+  readonly writes: OwnWrites;
   readonly picker: Picker;
   readonly tokens: TokenSource;
   readonly limits: ClientLimits;
@@ -134,6 +143,7 @@ function pathOf(options: WatchOptions): string {
   return `/v1/watch?${parts.join("&")}`;
 }
 
+/** Yields one item without changes once the watch exists, and then its changes. */
 export async function* watchChanges(
   parts: WatchParts,
   options: WatchOptions,
@@ -148,16 +158,42 @@ export async function* watchChanges(
     ...rest
   } = options;
   const path = pathOf(rest);
-  const signals = [parts.closing, ...(callerSignal === undefined ? [] : [callerSignal])];
+  const signals = [
+    parts.closing,
+    parts.stopped,
+    ...(callerSignal === undefined ? [] : [callerSignal]),
+  ];
   const signal = AbortSignal.any(signals);
-  const position: Position = { from: revision ?? null, until, clusterId, failures: 0 };
+  const firstOwn = revision === undefined ? parts.writes.record() : null;
+  const position = { from: revision ?? null, until, clusterId, failures: 0, isCreated: false };
+  try {
+    yield* resume({ ...parts, signal, onStatus, firstOwn }, path, position);
+  } finally {
+    void firstOwn?.();
+  }
+}
+
+interface FollowParts extends WatchParts, Required<Pick<WatchOptions, "signal" | "onStatus">> {
+  /** The result of `OwnWrites.record`, or null if the watch has a start revision. */
+  readonly firstOwn: (() => Promise<number>) | null;
+}
+
+/** Follows one connection after another. */
+async function* resume(
+  parts: FollowParts,
+  path: string,
+  position: Position,
+): AsyncGenerator<RevisionChanges, void, void> {
+  const { signal } = parts;
   while (!signal.aborted) {
     try {
-      yield* follow({ ...parts, signal, onStatus }, path, position);
-      if ((position.from ?? 0) > until) return;
+      yield* follow(parts, path, position);
+      if ((position.from ?? 0) > position.until) return;
     } catch (error) {
       if (signal.aborted) break;
-      if (error instanceof KVClientError) onStatus(error);
+      if (!(error instanceof KVClientError)) throw error;
+      parts.onError(error);
+      parts.onStatus(error);
       if (!canResume(error, parts.tokens)) throw error;
     }
     const pauseMs = backoffMs(
@@ -181,11 +217,12 @@ interface Position {
   clusterId: string | null;
   /** The number of consecutive connections that delivered nothing. */
   failures: number;
+  /** Whether a node has accepted the watch. */
+  isCreated: boolean;
 }
 
 /** Reports whether a watch can resume after an error, such as with a rotated token. */
-function canResume(error: unknown, tokens: TokenSource): boolean {
-  if (!(error instanceof KVClientError)) return false;
+function canResume(error: KVClientError, tokens: TokenSource): boolean {
   // A 5xx without a problem document comes from a proxy, which may soon reach a node again.
   if (error.problem === null && (error.status ?? 0) >= 500) return true;
   return error.retryable || (error.code.startsWith("TOKEN_") && tokens.renew());
@@ -196,28 +233,24 @@ function canResume(error: unknown, tokens: TokenSource): boolean {
  * @throws KVClientError
  */
 async function* follow(
-  parts: WatchParts & Required<Pick<WatchOptions, "signal" | "onStatus">>,
+  parts: FollowParts,
   path: string,
   position: Position,
 ): AsyncGenerator<RevisionChanges, void, void> {
   const from = position.from === null ? "" : `&revision=${position.from}`;
-  const { url, body, clusterId } = await connect(parts, `${path}${from}`);
-  position.clusterId ??= clusterId;
-  if (clusterId !== null && clusterId !== position.clusterId) {
-    body.on("error", () => undefined).destroy();
-    // If the cluster ID has changed, throw REVISION_COMPACTED, so that the caller lists again.
-    const why = `cluster ${clusterId} has replaced ${position.clusterId}`;
-    const message = `GET /v1/watch at ${url}: ${why}`;
-    throw new KVClientError("REVISION_COMPACTED", { message, endpoint: url });
-  }
+  const connection = await connect(parts, `${path}${from}`);
+  const { url, body } = connection;
   let isFirst = true;
   try {
     for await (const event of readServerEvents(body, parts.limits.responseBytesMax)) {
+      if (parts.signal.aborted) return;
+      checkCluster(connection, position);
       const delivered = toRevision(event, url);
       // Reset the failure count, unless this is just the empty event that opens every stream.
       if (!isFirst || delivered.changes.length > 0) position.failures = 0;
       if (isFirst) parts.onStatus(null);
       isFirst = false;
+      if (!position.isCreated && (yield* announce(parts, position, delivered.revision))) return;
       position.from = delivered.revision + 1;
       if (delivered.changes.length > 0 && delivered.revision <= position.until) yield delivered;
       if (position.from > position.until) return;
@@ -227,10 +260,40 @@ async function* follow(
   }
 }
 
+/**
+ * Yields that the watch exists.
+ * @param revision the revision after which the node has started the watch
+ * @returns whether the watch must start again, earlier, because an own write has overtaken it
+ */
+async function* announce(
+  { firstOwn, signal }: FollowParts,
+  position: Position,
+  revision: number,
+): AsyncGenerator<RevisionChanges, boolean, void> {
+  position.isCreated = true;
+  const pending = firstOwn?.();
+  yield { revision, changes: [] };
+  if (pending === undefined) return false;
+  const first = await unlessAborted(pending, signal, () => signal.reason);
+  position.from = Math.min(first, revision + 1);
+  return first <= revision;
+}
+
+/**
+ * Checks that a connection leads to the cluster that is being watched.
+ * @throws KVClientError REVISION_COMPACTED, so that the caller lists again
+ */
+function checkCluster({ url, clusterId }: Connection, position: Position): void {
+  position.clusterId ??= clusterId;
+  if (clusterId === null || clusterId === position.clusterId) return;
+  const message = `GET /v1/watch at ${url}: cluster ${clusterId} has replaced ${position.clusterId}`;
+  throw new KVClientError("REVISION_COMPACTED", { message, endpoint: url });
+}
+
 interface Connection {
   readonly url: string;
   readonly clusterId: string | null;
-  readonly body: Dispatcher.ResponseData["body"];
+  readonly body: StreamResponse["body"];
 }
 
 /**
@@ -238,22 +301,19 @@ interface Connection {
  * @throws KVClientError
  */
 async function connect(
-  { agent, picker, tokens, signal, limits }: WatchParts & { readonly signal: AbortSignal },
+  { transport, picker, tokens, signal, limits }: WatchParts & { readonly signal: AbortSignal },
   path: string,
 ): Promise<Connection> {
   const token = await tokens.token(signal);
   const { url, settle } = picker.pick({ preferLeader: false });
   const startedMs = performance.now();
   try {
-    const response = await agent.request({
+    const response = await transport.open({
       origin: url,
       path,
-      method: "GET",
       headers: { ...traceHeaders(), ...(token !== null && { authorization: `Bearer ${token}` }) },
-      headersTimeout: limits.timeoutMs,
-      bodyTimeout: SILENCE_MS,
-      // Close the connection after the watch, so a retry through a Service can reach another node.
-      reset: true,
+      headersTimeoutMs: limits.timeoutMs,
+      silenceMs: SILENCE_MS,
       signal,
     });
     const isStream = String(response.headers["content-type"]).startsWith("text/event-stream");

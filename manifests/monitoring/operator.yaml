@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 528852ff0b762c572c58f6ff62fe89a9
+# chart db53e7a1e7e8df40ac4c4a9c7c5ce48b
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

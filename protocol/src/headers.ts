@@ -48,6 +48,9 @@ export function parseEtag(
 /** A node uses a client's request ID if it matches this pattern, and generates one otherwise. */
 export const REQUEST_ID_PATTERN: RegExp = /^[A-Za-z0-9._:-]{1,64}$/;
 
+/** Matches an origin as browsers send it: in lower case, and without a path or a wildcard. */
+export const ORIGIN_PATTERN: RegExp = /^https?:\/\/([a-z0-9._-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?$/;
+
 const methodsWithBody: ReadonlySet<string | undefined> = new Set(["PUT", "POST", "PATCH"]);
 
 /**

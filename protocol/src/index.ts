@@ -122,7 +122,16 @@ export {
   isErrorCode,
   problemType,
 } from "./errors.ts";
-export { formatEtag, headers, lacksLength, parseEtag, REQUEST_ID_PATTERN } from "./headers.ts";
+export { EVENT_STREAM_MEDIA_TYPE, errorEventOf, needsErrorEvent } from "./event-stream.ts";
+export { groupBy } from "./group-by.ts";
+export {
+  formatEtag,
+  headers,
+  lacksLength,
+  ORIGIN_PATTERN,
+  parseEtag,
+  REQUEST_ID_PATTERN,
+} from "./headers.ts";
 export {
   areContradictory,
   describeHistories,

@@ -2,6 +2,7 @@
 
 import type {
   Entry,
+  Expiry,
   KeyRange,
   ListOptions,
   RangeToDelete,
@@ -57,14 +58,21 @@ function conditionOf(flags: ConditionFlags): SetOptions {
   };
 }
 
-interface PutFlags extends ConditionFlags {
+interface ExpiryFlags {
   readonly lease?: string;
   readonly ttl?: string;
 }
 
-function putOptionsOf({ lease, ttl, ...conditions }: PutFlags): SetOptions {
+type PutFlags = ConditionFlags & ExpiryFlags;
+
+const LEASE_OPTION = [
+  "--lease <id>",
+  'attach the key to a lease; "kept" keeps its current one',
+] as const;
+const TTL_OPTION = ["--ttl <time>", "delete the key after this time"] as const;
+
+function expiryOf({ lease, ttl }: ExpiryFlags): Expiry {
   return {
-    ...conditionOf(conditions),
     ...(lease === undefined ? {} : { lease: parseLeaseId(lease) }),
     ...(ttl === undefined ? {} : { ttlMs: parseMs(ttl, "--ttl") }),
   };
@@ -94,7 +102,7 @@ async function put(
 ): Promise<void> {
   const bytes = await session.valueOf(value);
   const response = await session.withClient((client) =>
-    client.set(key, bytes, putOptionsOf(flags)),
+    client.set(key, bytes, { ...conditionOf(flags), ...expiryOf(flags) }),
   );
   const text = `${response.created ? "created" : "updated"} at revision ${response.revision}`;
   await session.print(response, text);
@@ -243,11 +251,12 @@ async function list(session: Session, _words: readonly string[], flags: ListFlag
 async function compareAndSet(
   session: Session,
   [key = "", expected = "", value = ""]: readonly string[],
+  flags: ExpiryFlags,
 ): Promise<void> {
   const revision = expected === "absent" ? null : parseCount(expected, "the expected revision");
   const bytes = await session.valueOf(value);
   const result = await session.withClient((client) =>
-    client.compareAndSet(key, revision, { value: bytes }),
+    client.compareAndSet(key, revision, { value: bytes, ...expiryOf(flags) }),
   );
   if (result.type === "set") {
     await session.print(result, `set at revision ${result.revision}`);
@@ -257,13 +266,30 @@ async function compareAndSet(
   throw new ConditionFailedError(`${key} is ${now}, expected ${expected}; nothing was changed`);
 }
 
-async function batch(session: Session, words: readonly string[]): Promise<void> {
+/** Adds an expiry to each put of an operation or a transaction, which the client then validates. */
+function withExpiry<T>(given: T, expiry: Expiry): T {
+  const fields: Readonly<Record<string, unknown>> = Object(given);
+  if (fields["type"] === "put") return { ...expiry, ...given };
+  const branch = (name: string): object => {
+    const steps = fields[name];
+    return Array.isArray(steps) ? { [name]: steps.map((one) => withExpiry(one, expiry)) } : {};
+  };
+  const hasBranch = "do" in fields || "else" in fields;
+  return hasBranch ? { ...given, ...branch("do"), ...branch("else") } : given;
+}
+
+async function batch(
+  session: Session,
+  words: readonly string[],
+  flags: ExpiryFlags,
+): Promise<void> {
   const isStdin = words.length === 1 && words[0] === "-";
   const items = isStdin
     ? parseBatchLines(await readAll(session.streams.stdin))
     : parseBatchWords(words, session.currentPrefix);
   if (items.length === 0) throw new UsageError("a batch needs at least one operation");
-  const response = await session.withClient((client) => client.batch(items));
+  const operations = items.map((item) => withExpiry(item, expiryOf(flags)));
+  const response = await session.withClient((client) => client.batch(operations));
   const text = `${response.puts} put, ${response.deletes} deleted at revision ${response.revision}`;
   await session.print(response, text);
 }
@@ -281,11 +307,16 @@ function toResultDocument(result: TransactionOperationResult): object {
   }
 }
 
-async function transact(session: Session, words: readonly string[]): Promise<void> {
+async function transact(
+  session: Session,
+  words: readonly string[],
+  flags: ExpiryFlags,
+): Promise<void> {
   const isStdin = words.length === 1 && words[0] === "-";
-  const transaction = isStdin
+  const parsed = isStdin
     ? parseTransactionJson(await readAll(session.streams.stdin))
     : parseTransactionWords(words, session.currentPrefix);
+  const transaction = withExpiry(parsed, expiryOf(flags));
   const { revision, succeeded, results } = await session.withClient((client) =>
     client.txn(transaction),
   );
@@ -314,8 +345,8 @@ function addWrites(program: Command, streams: CliStreams): void {
     .option("--if-revision <n>", "only if the key's revision is n")
     .option("--if-absent", "only if the key does not exist")
     .option("--if-exists", "only if the key exists")
-    .option("--lease <id>", 'attach the key to a lease; "kept" keeps its current one')
-    .option("--ttl <time>", "delete the key after this time")
+    .option(...LEASE_OPTION)
+    .option(...TTL_OPTION)
     .action(actionOf(streams, put));
   program
     .command("delete [key]")
@@ -331,14 +362,20 @@ function addWrites(program: Command, streams: CliStreams): void {
   program
     .command("cas <key> <expected> <value>")
     .description("write only if the revision is as expected; absent: only if the key doesn't exist")
+    .option(...LEASE_OPTION)
+    .option(...TTL_OPTION)
     .action(actionOf(streams, compareAndSet));
   program
     .command("batch <operations...>")
     .description('all or nothing: put KEY VALUE delete KEY …; "-" reads JSON lines')
+    .option(...LEASE_OPTION)
+    .option(...TTL_OPTION)
     .action(actionOf(streams, batch));
   program
     .command("txn <words...>")
     .description('if CONDITIONS do OPERATIONS else OPERATIONS, in one revision; "-" reads JSON')
+    .option(...LEASE_OPTION)
+    .option(...TTL_OPTION)
     .action(actionOf(streams, transact));
   program
     .command("compact <revision>")

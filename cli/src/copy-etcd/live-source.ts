@@ -1,5 +1,7 @@
 /** Reads the keys, history and leases of a running etcd. */
+
 import { hash } from "node:crypto";
+import { EventEmitter, once } from "node:events";
 import { status } from "@grpc/grpc-js";
 import { pause } from "@kvcluster/client/internal";
 import {
@@ -92,11 +94,8 @@ export class LiveSource implements Source {
     const stopped = AbortSignal.any(signal ? [signal, closed.signal] : [closed.signal]);
     const queue: Changes[] = [];
     let bytes = 0;
-    let changed = Promise.withResolvers<void>();
-    const notify = (): void => {
-      changed.resolve();
-      changed = Promise.withResolvers();
-    };
+    const progress = new EventEmitter();
+    const notify = (): void => void progress.emit("change");
     const close = (): void => {
       closed.abort();
       notify();
@@ -106,7 +105,7 @@ export class LiveSource implements Source {
         queue.push(changes);
         bytes += bytesOf(changes.revisions.flat());
         notify();
-        while (bytes >= READ_AHEAD_BYTES_MAX && !stopped.aborted) await changed.promise;
+        while (bytes >= READ_AHEAD_BYTES_MAX && !stopped.aborted) await once(progress, "change");
       }
     };
     const reading = read();
@@ -117,7 +116,7 @@ export class LiveSource implements Source {
         const revisions = queue.splice(0).flatMap((changes) => changes.revisions);
         bytes = 0;
         notify();
-        if (upTo === undefined) await changed.promise;
+        if (upTo === undefined) await once(progress, "change");
         else yield { revisions, upTo };
       }
       notify();

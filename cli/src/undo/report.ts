@@ -1,4 +1,5 @@
 /** Describes an undo's plan in Kubernetes' terms, including what it can't bring back. */
+import { groupBy } from "@kvcluster/protocol";
 import { fieldsOf } from "@kvcluster/protocol/kubernetes";
 import { escapeControls } from "../output/yaml.ts";
 import { nodePortsOf } from "./addresses.ts";
@@ -27,10 +28,10 @@ export function listNames(names: readonly string[]): string {
 
 /** Returns a row for each action and kind: action, kind, count and names. */
 export function rowsOf({ restores, omissions }: UndoPlan): readonly (readonly string[])[] {
-  const byAction = Map.groupBy([...restores, ...omissions], ({ action }): string => action);
+  const byAction = groupBy([...restores, ...omissions], ({ action }): string => action);
   return Object.entries(LABELS).flatMap(([action, label]) => {
     const items = (byAction.get(action) ?? []).map(({ item }) => item);
-    return [...Map.groupBy(items, ({ kind }) => kind)].map(([kind, group]) => [
+    return [...groupBy(items, ({ kind }) => kind)].map(([kind, group]) => [
       label,
       escapeControls(kind),
       String(group.length),
@@ -80,7 +81,7 @@ export function warningsOf({ restores, omissions }: UndoPlan, revision: number):
     ),
     ...restores.flatMap((one) => lossesOf(one, revision).map((text) => ({ item: one.item, text }))),
   ];
-  const groups = Map.groupBy(problems, ({ item, text }) => `${item.kind} ${text}`);
+  const groups = groupBy(problems, ({ item, text }) => `${item.kind} ${text}`);
   const lines = [...groups.values()].map((group) => {
     const names = listNames(group.map(({ item }) => item.name));
     return escapeControls(`${group[0]?.item.kind} ${names}: ${group[0]?.text}`);

@@ -4,7 +4,13 @@ import type { Bytes, Entry } from "../entries.ts";
 import type { EntryPage } from "../http/decode-documents.ts";
 import type { Lease, LeaseOptions } from "../lease.ts";
 import type { CallOptions } from "../options.ts";
-import type { CompareAndSetResult, GetOptions, ListOptions, SetOptions } from "../requests.ts";
+import type {
+  CompareAndSetResult,
+  Expiry,
+  GetOptions,
+  ListOptions,
+  SetOptions,
+} from "../requests.ts";
 import type { RevisionChanges, WatchOptions } from "../watch.ts";
 
 /** The client methods that these primitives need. `KVStoreClient` documents each of them. */
@@ -14,7 +20,7 @@ export interface Store {
   compareAndSet(
     key: Bytes,
     expected: number | null,
-    change: { readonly value: Bytes } & CallOptions,
+    change: { readonly value: Bytes } & Expiry & CallOptions,
   ): Promise<CompareAndSetResult>;
   pages(options: ListOptions): AsyncIterable<EntryPage>;
   watch(options: WatchOptions): AsyncIterable<RevisionChanges>;

@@ -1,5 +1,7 @@
 /** Sums each tenant's usage over the members and shards of a store. Pure. */
+
 import type { ClusterTenants, Tenant, TenantUsage } from "@kvcluster/protocol";
+import { groupBy } from "@kvcluster/protocol";
 
 /** A tenant and what it uses in the whole store. */
 export interface TenantTotals extends Tenant {
@@ -10,7 +12,7 @@ export interface TenantTotals extends Tenant {
 /** @param reports one for each shard, starting with shard 0 */
 export function sumTenants(reports: readonly ClusterTenants[]): readonly TenantTotals[] {
   const shards = reports.map(({ members }) =>
-    Map.groupBy(
+    groupBy(
       members.flatMap(({ usage }) => usage),
       ({ prefix }) => prefix,
     ),

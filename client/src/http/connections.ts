@@ -1,23 +1,9 @@
 /** The connections of a client or a balancer: kept alive, and bounded in number for each origin. */
 
-import type { Socket } from "node:net";
 import { Agent, type buildConnector } from "undici";
-import { secure, type TlsSettings } from "./secure.ts";
-
-export interface ConnectionSettings {
-  /** Maximum connections to one endpoint. Further requests wait for a free one. */
-  readonly connectionsPerEndpointMax: number;
-  readonly connectTimeoutMs: number;
-  /** How long an idle connection is kept open. It's shorter than the server's limit. */
-  readonly idleTimeoutMs: number;
-  /** Time limit from the request's last byte to the response's headers. */
-  readonly headersTimeoutMs: number;
-  /** Time limit between two chunks of a response's body. */
-  readonly bodyIdleTimeoutMs: number;
-}
-
-/** Opens a TCP connection, for example through a tunnel. The client adds TLS itself. */
-export type Connect = (host: string, port: number) => Promise<Socket>;
+import { type Connect, secure, type TlsSettings } from "./secure.ts";
+import type { ConnectionSettings, Transport } from "./transport.ts";
+import { exchange } from "./undici-exchange.ts";
 
 function connectorOf(connect: Connect, tls: TlsSettings): buildConnector.connector {
   return ({ protocol, hostname, port }, callback) => {
@@ -55,4 +41,29 @@ export function createAgent(
     bodyTimeout: settings.bodyIdleTimeoutMs,
     maxHeaderSize: 65_536,
   });
+}
+
+/** Like `createAgent`, but returns the pool as a client uses it. */
+export function createTransport(
+  settings: ConnectionSettings,
+  tls: TlsSettings,
+  connect?: Connect,
+): Transport {
+  const agent = createAgent(settings, tls, connect);
+  return {
+    exchange: (request) => exchange(agent, request),
+    open: async ({ headersTimeoutMs, silenceMs, signal = null, ...request }) => {
+      const { statusCode, headers, body } = await agent.request({
+        ...request,
+        signal,
+        method: "GET",
+        headersTimeout: headersTimeoutMs,
+        bodyTimeout: silenceMs ?? settings.bodyIdleTimeoutMs,
+        // Close the connection afterwards, so a retry through a Service can reach another node.
+        reset: true,
+      });
+      return { status: statusCode, headers, body };
+    },
+    destroy: () => agent.destroy(),
+  };
 }

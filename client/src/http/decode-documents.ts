@@ -76,7 +76,7 @@ import { Entry, toBytes } from "../entries.ts";
 import { KVClientError, UnknownOutcomeError } from "../errors.ts";
 import { type TransactionResult, toBranchResult } from "../transactions.ts";
 import { decodeNumberHeader, decodeProblem, decoderOf } from "./decode-response.ts";
-import type { HttpResponse } from "./exchange.ts";
+import type { HttpResponse } from "./transport.ts";
 
 /** One page of keys from a range read, with the token that fetches the next page. */
 export interface EntryPage {

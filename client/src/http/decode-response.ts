@@ -11,7 +11,7 @@ import {
   readinessSchema,
 } from "@kvcluster/protocol";
 import { Compile, type Validator } from "typebox/compile";
-import type { HttpResponse } from "./exchange.ts";
+import type { HttpResponse } from "./transport.ts";
 
 /** Decodes bytes into a document, or returns null if they don't match its schema. */
 export type Decoder<T> = (bytes: Uint8Array) => T | null;

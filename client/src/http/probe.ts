@@ -1,7 +1,6 @@
 /** Queries a node's /readyz for its readiness and its view of the leader. Never throws. */
-import type { Dispatcher } from "undici";
 import { decodeReadiness } from "./decode-response.ts";
-import { exchange } from "./exchange.ts";
+import type { Transport } from "./transport.ts";
 
 export interface ProbedLeader {
   readonly name: string;
@@ -23,11 +22,11 @@ export type ProbeOutcome =
 const PROBE_BYTES_MAX = 65_536;
 
 export async function probeReadiness(
-  dispatcher: Dispatcher,
+  transport: Transport,
   url: string,
   timeoutMs: number,
 ): Promise<ProbeOutcome> {
-  const outcome = await exchange(dispatcher, {
+  const outcome = await transport.exchange({
     origin: url,
     method: "GET",
     path: "/readyz",

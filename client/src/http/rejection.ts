@@ -1,7 +1,9 @@
 /** Converts the response to a rejected streaming request into an error. */
-import type { Dispatcher } from "undici";
+
 import { KVClientError } from "../errors.ts";
 import { decodeProblem } from "./decode-response.ts";
+import { readBody } from "./read-body.ts";
+import type { StreamResponse } from "./transport.ts";
 
 const PROBLEM_BYTES_MAX = 65_536;
 
@@ -12,17 +14,11 @@ const PROBLEM_BYTES_MAX = 65_536;
 export async function rejectionOf(
   endpoint: string,
   what: string,
-  response: Dispatcher.ResponseData,
+  response: StreamResponse,
 ): Promise<KVClientError> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of response.body) {
-    bytes += chunk.byteLength;
-    if (bytes > PROBLEM_BYTES_MAX) break;
-    chunks.push(chunk);
-  }
-  const problem = decodeProblem({ headers: response.headers, body: Buffer.concat(chunks) });
-  const status = response.statusCode;
+  const { status, headers } = response;
+  const body = await readBody(response.body, PROBLEM_BYTES_MAX);
+  const problem = body && decodeProblem({ headers, body });
   const why = problem === null ? `status ${status}` : `${problem.code}: ${problem.detail}`;
   return new KVClientError(problem?.code ?? "BAD_RESPONSE", {
     message: `${what} at ${endpoint}: ${why}`,

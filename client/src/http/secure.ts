@@ -13,6 +13,9 @@ export interface TlsSettings {
   readonly key?: string;
 }
 
+/** Opens a TCP connection, for example through a tunnel. The client adds TLS itself. */
+export type Connect = (host: string, port: number) => Promise<Socket>;
+
 /** Time limit for a TLS handshake, long enough for a tunnel to another continent. */
 const HANDSHAKE_MS_MAX = 10_000;
 

@@ -5,7 +5,7 @@
  */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
-import { decodeProblem, type Picked, type RequestKind } from "@kvcluster/client";
+import { decodeProblem, type Picked, type RequestKind } from "@kvcluster/client/balancing";
 import { closeAfterUpload, concernsNode, QUEUED_MS_MAX } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
 import type { UpstreamBody } from "./body.ts";

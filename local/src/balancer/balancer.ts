@@ -9,13 +9,8 @@ import { createServer, type IncomingMessage, type Server, ServerResponse } from 
 import { createServer as createSecureServer } from "node:https";
 import type { Socket } from "node:net";
 import type { CertificatePair } from "@kvcluster/certificates";
-import {
-  createAgent,
-  type EndpointView,
-  normalizeEndpoint,
-  Picker,
-  RetryBudget,
-} from "@kvcluster/client";
+import type { EndpointView } from "@kvcluster/client";
+import { createAgent, normalizeEndpoint, Picker, RetryBudget } from "@kvcluster/client/balancing";
 import {
   ARRIVAL_BEAT_MS,
   ArrivalClock,

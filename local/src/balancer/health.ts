@@ -5,13 +5,12 @@
  */
 
 import {
-  createAgent,
+  createTransport,
   leadersAmong,
   type Picker,
   type ProbeOutcome,
   probeReadiness,
-} from "@kvcluster/client";
-import type { Agent } from "undici";
+} from "@kvcluster/client/balancing";
 import { type BalancerLimits, checkConnections } from "./settings.ts";
 
 export interface NodeHealth {
@@ -38,7 +37,7 @@ const notYet: ProbeOutcome = { type: "unreachable", reason: "not checked yet" };
 export class HealthChecker {
   readonly #options: HealthCheckerOptions;
   /** Health checks have their own pool, so that they don't queue behind a busy node's requests. */
-  readonly #agent: Agent = createAgent(checkConnections, {});
+  readonly #transport = createTransport(checkConnections, {});
   readonly #nodes = new Map<string, Checked>();
   #timer: NodeJS.Timeout | null = null;
 
@@ -61,7 +60,7 @@ export class HealthChecker {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = null;
     await Promise.all([...this.#nodes.values()].map((node) => node.checking));
-    await this.#agent.destroy();
+    await this.#transport.destroy();
   }
 
   /** Checks a node right after a request to it has failed, unless a check is already running. */
@@ -90,7 +89,7 @@ export class HealthChecker {
   async #check(url: string, node: Checked): Promise<void> {
     const { picker, limits, onSilent } = this.#options;
     const startedMs = performance.now();
-    const outcome = await probeReadiness(this.#agent, url, limits.checkTimeoutMs);
+    const outcome = await probeReadiness(this.#transport, url, limits.checkTimeoutMs);
     const isSilent =
       outcome.type === "unreachable" && performance.now() - startedMs >= limits.checkTimeoutMs;
     node.silentChecks = isSilent && !this.#hasResponded(url, node) ? node.silentChecks + 1 : 0;

@@ -10,7 +10,7 @@ import {
   type Picker,
   type RequestKind,
   type RetryBudget,
-} from "@kvcluster/client";
+} from "@kvcluster/client/balancing";
 import type { ArrivalClock, ErrorCode } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
 import { Attempt, type AttemptEnd, type AttemptOwner } from "./attempt.ts";

@@ -3,8 +3,11 @@ import { randomUUID } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import {
   type ErrorCode,
+  EVENT_STREAM_MEDIA_TYPE,
+  errorEventOf,
   errorInfo,
   headers,
+  needsErrorEvent,
   PROBLEM_MEDIA_TYPE,
   type Problem,
   problemType,
@@ -36,9 +39,10 @@ export function buildProblem({ code, detail }: OwnProblem, requestId: string): P
 export function sendProblem(response: ServerResponse, own: OwnProblem): void {
   const requestId = randomUUID();
   const problem = buildProblem(own, requestId);
-  const body = JSON.stringify(problem);
-  response.writeHead(problem.status, {
-    "content-type": PROBLEM_MEDIA_TYPE,
+  const isEvent = needsErrorEvent(response.req, own.code);
+  const body = isEvent ? errorEventOf(JSON.stringify(problem)) : JSON.stringify(problem);
+  response.writeHead(isEvent ? 200 : problem.status, {
+    "content-type": isEvent ? EVENT_STREAM_MEDIA_TYPE : PROBLEM_MEDIA_TYPE,
     "content-length": Buffer.byteLength(body),
     [headers.node]: BALANCER_NAME,
     [headers.requestId]: requestId,

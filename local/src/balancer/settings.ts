@@ -3,7 +3,7 @@ import {
   type ConnectionSettings,
   defaultPickerSettings,
   type PickerSettings,
-} from "@kvcluster/client";
+} from "@kvcluster/client/balancing";
 import { NODES_MAX, SHARDS_MAX } from "../launch-settings.ts";
 
 export interface BalancerLimits {

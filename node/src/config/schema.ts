@@ -8,6 +8,7 @@ import {
   defaultLimits,
   logLevels,
   MEMBER_NAME_PATTERN,
+  ORIGIN_PATTERN,
 } from "@kvcluster/protocol";
 import Type from "typebox";
 import { bytes, gibibyte, mebibyte, milliseconds, number, oneOf, section, text } from "./fields.ts";
@@ -488,6 +489,18 @@ const backupSchema = section({
 
 const hidden = { values: ["hidden", "shown"], default: "hidden" } as const;
 
+const corsSchema = section({
+  origins: Type.Array(Type.String({ maxLength: 300, pattern: ORIGIN_PATTERN.source }), {
+    description:
+      "Origins whose web pages may call the HTTP API, each with its own token. Use JSON in a " +
+      'variable or a flag: `["https://shop.example"]`.',
+    maxItems: 64,
+    default: [],
+    unit: "",
+    reloads: false,
+  }),
+});
+
 const monitoringSchema = section({
   slowRequestMs: milliseconds("Duration from which a request is logged as slow.", {
     min: 1,
@@ -520,6 +533,7 @@ export const configSchema = Type.Object(
       values: logLevels,
       default: "info",
     }),
+    cors: corsSchema,
     monitoring: monitoringSchema,
     keyRingFile: text("Key ring with the keys that encrypt values (mode 0600).", { reloads: true }),
     keyService: section({

@@ -2,6 +2,7 @@
  * gRPC reflection: its messages, and descriptors of etcd's API (descriptor.proto). The descriptors
  * are derived from the codecs, so the two can't differ.
  */
+import { groupBy } from "../group-by.ts";
 import * as auth from "./auth-messages.ts";
 import * as etcd from "./etcd-messages.ts";
 import * as locks from "./lock-messages.ts";
@@ -189,7 +190,7 @@ function servicesIn(scope: string, signatures: Signatures): FileDescriptor["serv
     const [clientStreams, serverStreams] = [streams === "both", streams !== "nothing"];
     return { service, name, ...types, clientStreams, serverStreams };
   });
-  const services = Map.groupBy(methods, ({ service }) => service);
+  const services = groupBy(methods, ({ service }) => service);
   return [...services].map(([name, methods]) => ({ name, methods }));
 }
 

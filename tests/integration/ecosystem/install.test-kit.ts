@@ -71,8 +71,16 @@ export function fromGo(module: string, source: string): string {
   return join(installOnce(["go", "build", "-mod=mod", "."], files), "program");
 }
 
+/**
+ * Installs npm packages together, and returns their node_modules directory.
+ * @param specs `name@version`
+ */
+export function npmModules(...specs: readonly string[]): string {
+  const install = ["npm", "install", "--ignore-scripts", ...specs];
+  return join(installOnce(install, { "package.json": "{}" }), "node_modules");
+}
+
 /** Installs an npm package and returns its exports. */
 export function fromNpm(name: string, version: string): ReturnType<NodeJS.Require> {
-  const install = ["npm", "install", "--ignore-scripts", `${name}@${version}`];
-  return createRequire(`${installOnce(install, { "package.json": "{}" })}/`)(name);
+  return createRequire(npmModules(`${name}@${version}`))(name);
 }

@@ -1,5 +1,7 @@
 /** Runs a watch while nodes fail, and compares its events with the store's revision history. */
-import type { KVStoreClient } from "@kvcluster/client";
+
+import type {} from "@kvcluster/client";
+import type { Store } from "../../../client/src/concurrency/store.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import type { Change, RevisionChanges, Violation } from "./operation.test-kit.ts";
 import { toNamedRecord } from "./product-client.test-kit.ts";
@@ -11,7 +13,7 @@ export class Watcher {
   readonly #running: Promise<void>;
 
   /** @param revision where the watch starts */
-  constructor(client: Pick<KVStoreClient, "watch">, revision: number) {
+  constructor(client: Pick<Store, "watch">, revision: number) {
     this.#running = this.#run(client, revision);
     // Avoids an unhandled rejection. The error is reported when the events are checked.
     this.#running.catch(() => undefined);
@@ -38,7 +40,7 @@ export class Watcher {
     ];
   }
 
-  async #run(client: Pick<KVStoreClient, "watch">, from: number): Promise<void> {
+  async #run(client: Pick<Store, "watch">, from: number): Promise<void> {
     const { signal } = this.#stopping;
     for await (const { revision, changes } of client.watch({
       prefix: PREFIX,

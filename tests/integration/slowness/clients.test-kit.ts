@@ -38,7 +38,7 @@ function httpClient(node: TestNode, token: string): Client {
 function etcdClient(node: TestNode, token: string): Client {
   const client = new GrpcClient(`http://${node.etcdAddress}`, { token });
   const get = (key: string) => client.call("Range", rangeOf(key));
-  const newest = { sortTarget: 3, sortOrder: 2, limit: 10n };
+  const newest = { sortTarget: 3, sortOrder: 2, limit: 10n } as const;
   return {
     put: (key) => client.call("Put", putOf(key, value)),
     get,

@@ -144,6 +144,7 @@ export const fullSpec: JsonObject = {
     },
     replica: { featureVersionMax: 1, preferredZones: ["zone-a", "zone-b"] },
     auth: { loginLifetimeMs: 600_000, tokenLifetimeMaxMs: 86_400_000 },
+    cors: { origins: ["https://shop.example"] },
     monitoring: {
       slowRequestMs: 250,
       keysInLogs: "shown",

@@ -26,8 +26,10 @@ function quote(text: string): string {
 
 /** Programs ask questions only on a terminal, which `script` provides in another shell. */
 function withInput(command: string, input: string): string {
-  const script = `script -qec ${quote(command)} /dev/null <<<${quote(input)}`;
-  return `(export $(compgen -v); SHELL=$BASH ${script})`;
+  // The input stays open, as a keyboard's does. Its end would stop a program that keeps reading.
+  const type = `exec 9<> <(:); echo ${quote(input)} >&9`;
+  const script = `script -qec ${quote(command)} /dev/null <&9`;
+  return `(export $(compgen -v); ${type}; SHELL=$BASH ${script})`;
 }
 
 export interface RunOptions {

@@ -60,6 +60,7 @@ export function createHttpServer({ config, certificate, ...ports }: HttpServerOp
     routes: apiRoutes,
     certificate: certificate ?? null,
     tlsMode: config.tls.mode,
+    origins: config.cors.origins,
     limits: config.limits,
     timeouts: config.timeouts,
   });

@@ -6,7 +6,13 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { closeAfterUpload, concernsNode, headers, REQUEST_ID_PATTERN } from "@kvcluster/protocol";
+import {
+  closeAfterUpload,
+  concernsNode,
+  headers,
+  needsErrorEvent,
+  REQUEST_ID_PATTERN,
+} from "@kvcluster/protocol";
 import type { TimeoutsConfig } from "../../config/index.ts";
 import type { Identity } from "../../service/index.ts";
 import {
@@ -25,7 +31,7 @@ import type { PlainRequest } from "./fast-path/request.ts";
 import { PlainResponse } from "./fast-path/response.ts";
 import { peekTimeout } from "./request/deadline.ts";
 import type { Target } from "./request/target.ts";
-import { errorOf, problemResponse } from "./response/problem.ts";
+import { asErrorEvent, errorOf, problemResponse } from "./response/problem.ts";
 import type { ResponseLimits } from "./response/response-limits.ts";
 import type { PiecesResponse, Response, Route, StreamResponse } from "./route.ts";
 
@@ -193,7 +199,9 @@ export class Exchange implements CallSource {
   }
 
   #reject(apiError: ApiError): void {
-    const response = problemResponse(apiError, this.requestId, this.#options.facts.clusterId());
+    const problem = problemResponse(apiError, this.requestId, this.#options.facts.clusterId());
+    const isEvent = needsErrorEvent(this.#request, apiError.code);
+    const response = isEvent ? asErrorEvent(problem) : problem;
     // Close the connection after a node error. Behind a Service, a new one can reach another node.
     this.#isLast ||= concernsNode(apiError.code);
     this.#close();
@@ -227,7 +235,8 @@ export class Exchange implements CallSource {
   #writeHead(status: number, list: readonly string[], length: number | null): void {
     const { facts, closing, responses } = this.#options;
     // Reserve memory only for successful responses. Errors are short, and must always be sendable.
-    if (length !== null && status < 400) responses.hold(this, this.#response, length);
+    if (length !== null && status < 400 && !this.#ended)
+      responses.hold(this, this.#response, length);
     const all = [...list, headers.node, facts.nodeName, headers.requestId, this.requestId];
     if (this.#isLast || closing() || leavesLongBody(this.#request)) {
       if (!this.#request.complete) closeAfterUpload(this.#request);

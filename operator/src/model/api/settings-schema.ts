@@ -2,6 +2,7 @@
  * Schema of `spec.settings`: the node settings that depend on how a store is used. A node accepts
  * every combination within these bounds (`node-config.test.ts`).
  */
+import { ORIGIN_PATTERN } from "@kvcluster/protocol";
 import Type, { type TInteger, type TOptional } from "typebox";
 import { checked, emptiable, list, oneOf, text } from "./fields.ts";
 
@@ -142,6 +143,32 @@ export const settingsSchema = Type.Object(
             },
           ]),
         },
+      ),
+    ),
+    cors: Type.Optional(
+      Type.Object(
+        {
+          origins: Type.Optional(
+            list(
+              text("An origin.", {
+                max: 300,
+                rules: [
+                  {
+                    rule: `self.matches(r'${ORIGIN_PATTERN.source}')`,
+                    message: "must be an origin without a path, such as https://shop.example",
+                  },
+                ],
+              }),
+              {
+                description:
+                  "Origins whose web pages may call the HTTP API: `https://shop.example`.",
+                max: 64,
+                unique: "value",
+              },
+            ),
+          ),
+        },
+        { description: "Access from browsers (Cross-Origin Resource Sharing)." },
       ),
     ),
     monitoring: Type.Optional(

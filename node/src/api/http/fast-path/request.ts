@@ -36,6 +36,7 @@ const specialHeaders: ReadonlySet<string> = new Set([
   "expect",
   "upgrade",
   "proxy-connection",
+  "origin",
 ]);
 
 const KEEP_ALIVE_PATTERN = /^keep-alive$/i;

@@ -1,6 +1,8 @@
 /** Converts any error to a problem document (RFC 9457). */
 import {
   type ErrorCode,
+  EVENT_STREAM_MEDIA_TYPE,
+  errorEventOf,
   errorInfo,
   formatEtag,
   PROBLEM_MEDIA_TYPE,
@@ -110,4 +112,10 @@ export function problemResponse(
     headers: problemHeaders(error, clusterId),
     body: JSON.stringify(problem),
   };
+}
+
+/** Converts the response to an error into an event stream with only an error event. */
+export function asErrorEvent({ body }: PlainResponse): PlainResponse {
+  const list = ["content-type", EVENT_STREAM_MEDIA_TYPE, "cache-control", "no-store"];
+  return { type: "plain", status: 200, headers: list, body: errorEventOf(String(body)) };
 }

@@ -119,6 +119,7 @@ test("the spec's settings reach the node, which accepts even their extreme value
   const config = load(fullSpec);
   const { limits, storage, compaction, auth, audit } = config;
   assert.deepEqual(fullSpec["settings"], {
+    cors: config.cors,
     monitoring: config.monitoring,
     limits: {
       ...{ keyBytesMax: limits.keyBytesMax, valueBytesMax: limits.valueBytesMax },

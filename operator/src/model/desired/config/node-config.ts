@@ -110,11 +110,12 @@ function backupSettings(cluster: KVCluster, backup: BackupSpec): JsonObject {
 /** Returns the node's settings, nested as in its configuration file. Unset ones are omitted. */
 export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
   const { raft, auth, encryption, logLevel, backup, settings = {} } = cluster.spec;
-  const { storage, compaction, replica, audit, monitoring } = settings;
+  const { storage, compaction, replica, audit, monitoring, cors } = settings;
   const shard = shardNumberOf(cluster);
   return {
     ...(shard === null ? {} : { sharding: { shard } }),
     ...limitsOf(settings),
+    ...(cors === undefined ? {} : { cors }),
     ...(monitoring === undefined ? {} : { monitoring }),
     ...(storage === undefined ? {} : { storage }),
     ...(compaction === undefined ? {} : { compaction }),

@@ -6,38 +6,12 @@ import type { IncomingHttpHeaders } from "node:http";
 import { QUEUED_MS_MAX } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
 import { ResponseTooLargeError } from "../errors.ts";
-
-export interface ExchangeRequest {
-  readonly origin: string;
-  readonly method: Dispatcher.HttpMethod;
-  readonly path: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: Uint8Array | null;
-  /** Maximum size of the response. A larger one is aborted. */
-  readonly responseBytesMax: number;
-  /** Fires at the deadline and when the caller gives up. */
-  readonly signal: AbortSignal;
-  /** Called for the response's headers and for each piece of its body. */
-  readonly onProgress?: () => void;
-}
-
-export interface HttpResponse {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Buffer;
-  /** The time from the call until the response's headers arrived. */
-  readonly latencyMs: number;
-}
-
-export type ExchangeOutcome =
-  | { readonly type: "response"; readonly response: HttpResponse }
-  /** The request failed. If `sent` is false, no byte left this process, so it had no effect. */
-  | { readonly type: "failed"; readonly sent: boolean; readonly error: Error };
-
-/** Thrown if a request waited so long for a connection that its deadline header is outdated. */
-export class QueuedTooLongError extends Error {
-  override readonly name = "QueuedTooLongError";
-}
+import {
+  type ExchangeOutcome,
+  type ExchangeRequest,
+  type HttpResponse,
+  QueuedTooLongError,
+} from "./transport.ts";
 
 class ExchangeHandler implements Dispatcher.DispatchHandler {
   readonly #request: ExchangeRequest;
