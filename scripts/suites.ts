@@ -89,7 +89,11 @@ export const suites: readonly Suite[] = [
   { name: "sharding", tier: "test-integration" },
   { name: "archive", tier: "test-integration", findObstacle: needs("micromamba") },
   { name: "compatibility", tier: "test-integration", findObstacle: needs("tar") },
-  { name: "packages", tier: "test-integration", findObstacle: needs("micromamba", "script") },
+  {
+    name: "packages",
+    tier: "test-integration",
+    findObstacle: needs("micromamba", "script", "etcd", "etcdctl"),
+  },
   { name: "local", tier: "test-integration" },
   { name: "console", tier: "test-integration", findObstacle: whyNoBrowser },
   { name: "etcd", tier: "test-integration", findObstacle: needs("etcd", "etcdctl") },

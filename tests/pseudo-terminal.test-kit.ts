@@ -9,8 +9,8 @@ const COMMAND_MS = 60_000;
 export interface TerminalOptions {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
-  /** The keys to type once the screen matches the pattern. */
-  readonly reply?: readonly [RegExp, string] | undefined;
+  /** The keys to type, or what to do, once the screen matches the pattern. */
+  readonly reply?: readonly [RegExp, string | ((screen: string) => unknown)] | undefined;
 }
 
 /**
@@ -34,7 +34,8 @@ export async function onTerminal(
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     output += text;
     if (!unused?.[0].test(screen())) return;
-    child.stdin.write(unused[1]);
+    if (typeof unused[1] === "string") child.stdin.write(unused[1]);
+    else unused[1](screen());
     unused = undefined;
   });
   const [code] = await once(child, "close");

@@ -14,7 +14,8 @@ function grants(ttlMs: number): Behaviour {
   return (request, response) => {
     const isRenewal = request.url?.endsWith("/renew") === true;
     response.statusCode = isRenewal ? 200 : 201;
-    response.end(JSON.stringify(isRenewal ? { remainingMs: ttlMs } : { id: "7", ttlMs }));
+    const changed = request.method === "DELETE" ? { revision: 1, deleted: 0 } : { id: "7", ttlMs };
+    response.end(JSON.stringify(isRenewal ? { remainingMs: ttlMs } : changed));
   };
 }
 

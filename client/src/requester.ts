@@ -201,6 +201,8 @@ export class Requester {
     state.attempts += 1;
     const sentMs = performance.now();
     const view = await this.#exchange(state, picked, token);
+    // Waiting for a free connection is limited only by the deadline.
+    if (wasOnlyQueued(view)) state.attempts -= 1;
     this.#learnCluster(view);
     if (endsConnection(view)) leader.suspect();
     const failure = classify(view, call.accept ?? []);

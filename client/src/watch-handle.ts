@@ -24,7 +24,7 @@ export function startWatch(open: (control: WatchControl) => Changes, timeoutMs: 
   const onError = (error: KVClientError): void => {
     lastError = error;
   };
-  const source = open({ stopped: stop.signal, onError });
+  const source = open({ stop, onError });
   const created = source.next();
   // Whoever awaits or reads the watch gets this error.
   created.catch(() => undefined);

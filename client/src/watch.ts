@@ -106,8 +106,8 @@ export interface RevisionChanges {
 }
 
 export interface WatchControl {
-  /** Ends the watch. */
-  readonly stopped: AbortSignal;
+  /** Ends the watch, and closes its connection. */
+  readonly stop: AbortController;
   /** Called when a connection fails. */
   readonly onError: (error: KVClientError) => void;
 }
@@ -160,7 +160,7 @@ export async function* watchChanges(
   const path = pathOf(rest);
   const signals = [
     parts.closing,
-    parts.stopped,
+    parts.stop.signal,
     ...(callerSignal === undefined ? [] : [callerSignal]),
   ];
   const signal = AbortSignal.any(signals);
@@ -169,6 +169,7 @@ export async function* watchChanges(
   try {
     yield* resume({ ...parts, signal, onStatus, firstOwn }, path, position);
   } finally {
+    parts.stop.abort();
     void firstOwn?.();
   }
 }
@@ -239,12 +240,12 @@ async function* follow(
 ): AsyncGenerator<RevisionChanges, void, void> {
   const from = position.from === null ? "" : `&revision=${position.from}`;
   const connection = await connect(parts, `${path}${from}`);
+  checkCluster(connection, position);
   const { url, body } = connection;
   let isFirst = true;
   try {
     for await (const event of readServerEvents(body, parts.limits.responseBytesMax)) {
       if (parts.signal.aborted) return;
-      checkCluster(connection, position);
       const delivered = toRevision(event, url);
       // Reset the failure count, unless this is just the empty event that opens every stream.
       if (!isFirst || delivered.changes.length > 0) position.failures = 0;
