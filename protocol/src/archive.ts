@@ -114,20 +114,23 @@ export const shardBackupStatusSchema = jsonObject({
 
 /** Response of all routes under `/v1/backup`. */
 export type BackupStatus = DocumentOf<typeof backupStatusSchema>;
-export const backupStatusSchema = jsonObject({
-  timeline: text(
-    "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new one",
-  ),
-  parent: nullable(
-    Type.Object({ ...pointFields, timeline: Type.String(), origin }),
-    "The parent timeline, the last revision that both share, and when this one branched off",
-  ),
-  otherTimelines: Type.Array(Type.Object({ timeline: Type.String(), ...nameFields }), {
-    description: "Up to ten timelines that other running clusters write to the same archive",
-  }),
-  periods,
-  shards: Type.Array(shardBackupStatusSchema, { description: "Indexed by shard number" }),
-});
+export const backupStatusSchema = jsonObject(
+  {
+    timeline: text(
+      "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new one",
+    ),
+    parent: nullable(
+      Type.Object({ ...pointFields, timeline: Type.String(), origin }),
+      "The parent timeline, the last revision that both share, and when this one branched off",
+    ),
+    otherTimelines: Type.Array(Type.Object({ timeline: Type.String(), ...nameFields }), {
+      description: "Up to ten timelines that other running clusters write to the same archive",
+    }),
+    periods,
+    shards: Type.Array(shardBackupStatusSchema, { description: "Indexed by shard number" }),
+  },
+  { title: "BackupStatus" },
+);
 
 /** Where a restore stops: at a revision, at a time, or at the end of the archive. */
 export type RestoreTarget =

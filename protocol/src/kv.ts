@@ -61,18 +61,21 @@ export const listPageSchema = jsonObject(
 
 /** One operation of a batch. */
 export type BatchOperation = BatchRequest["operations"][number];
-const batchOperation = Type.Union([
-  Type.Object(
-    {
-      type: Type.Literal("put"),
-      ...keyFields,
-      value: text("The value in base64"),
-      lease: leaseOfPutField,
-    },
-    strict,
-  ),
-  Type.Object({ type: Type.Literal("delete"), ...keyFields }, strict),
-]);
+const batchOperation = Type.Union(
+  [
+    Type.Object(
+      {
+        type: Type.Literal("put"),
+        ...keyFields,
+        value: text("The value in base64"),
+        lease: leaseOfPutField,
+      },
+      strict,
+    ),
+    Type.Object({ type: Type.Literal("delete"), ...keyFields }, strict),
+  ],
+  { title: "BatchOperation" },
+);
 
 /** Body of `POST /v1/batch`: all or nothing, one revision; each key at most once. */
 export type BatchRequest = DocumentOf<typeof batchRequestSchema>;

@@ -172,31 +172,38 @@ const hotspot = Type.Object({
 
 /** Response of `GET /v1/shards`, and of the requests that change shards. */
 export type ShardsResponse = DocumentOf<typeof shardsResponseSchema>;
-export const shardsResponseSchema = jsonObject({
-  version: count("The shard map's version. A node that can't reach shard 0 may have an older one"),
-  confirmed: flag(
-    "Whether a linearizable read on shard 0 confirmed that the version is the latest",
-  ),
-  retainMs: count("How long a drained shard still serves its history"),
-  prefixes: Type.Array(Type.String(), { description: "The hints for the balancer" }),
-  balance: flag("Whether the balancer is on"),
-  settled: flag("True if no shard is filling or draining, and no move is running or requested"),
-  shards: Type.Array(shardStatus, { description: "Indexed by number. An unsharded store has one" }),
-  ranges: Type.Array(range, {
-    description:
-      "In key order. One may be missing if it's switching or its shard was never reached",
-  }),
-  requested: nullable(
-    Type.Object({ ...boundFields, shard: count("The number of the target shard") }),
-    "The move that an administrator requested. It takes one move per shard that has its keys",
-  ),
-  move: nullable(move, "The running move"),
-  lastMove: nullable(move, "The latest move that has ended"),
-  losses: Type.Array(loss, {
-    description: "The ranges that the latest recovery of shards has affected, in key order",
-  }),
-  hotspots: Type.Array(hotspot, { description: "Keys so busy that they overload a shard" }),
-});
+export const shardsResponseSchema = jsonObject(
+  {
+    version: count(
+      "The shard map's version. A node that can't reach shard 0 may have an older one",
+    ),
+    confirmed: flag(
+      "Whether a linearizable read on shard 0 confirmed that the version is the latest",
+    ),
+    retainMs: count("How long a drained shard still serves its history"),
+    prefixes: Type.Array(Type.String(), { description: "The hints for the balancer" }),
+    balance: flag("Whether the balancer is on"),
+    settled: flag("True if no shard is filling or draining, and no move is running or requested"),
+    shards: Type.Array(shardStatus, {
+      description: "Indexed by number. An unsharded store has one",
+    }),
+    ranges: Type.Array(range, {
+      description:
+        "In key order. One may be missing if it's switching or its shard was never reached",
+    }),
+    requested: nullable(
+      Type.Object({ ...boundFields, shard: count("The number of the target shard") }),
+      "The move that an administrator requested. It takes one move per shard that has its keys",
+    ),
+    move: nullable(move, "The running move"),
+    lastMove: nullable(move, "The latest move that has ended"),
+    losses: Type.Array(loss, {
+      description: "The ranges that the latest recovery of shards has affected, in key order",
+    }),
+    hotspots: Type.Array(hotspot, { description: "Keys so busy that they overload a shard" }),
+  },
+  { title: "ShardsResponse" },
+);
 
 /** Response of `GET /v1/shards/locate`. */
 export type KeyLocation = DocumentOf<typeof keyLocationSchema>;

@@ -82,7 +82,7 @@ const plainSteps = [
     {
       type: Type.Literal("put"),
       ...keyFields,
-      value: Type.String(),
+      value: text("The value in base64"),
       lease: leaseOfPutField,
       returnPrevious,
     },
@@ -120,7 +120,9 @@ export interface TransactionRequest {
 
 const branches = {
   compare: Type.Optional(
-    Type.Array(Type.Union([...comparisons]), { description: "Evaluated before anything changes" }),
+    Type.Array(Type.Union([...comparisons], { title: "TransactionComparison" }), {
+      description: "Evaluated before anything changes",
+    }),
   ),
   success: Type.Optional(
     Type.Array(Type.Ref("TransactionStep"), {

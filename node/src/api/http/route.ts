@@ -10,6 +10,7 @@ import type { Access, AdmittedCall, Context, MethodRules, Service } from "../../
 import { type BodyRules, bodyBytesMax } from "./request/body.ts";
 import { deadlineHeaders, deadlineParameters, elapsedHeaders } from "./request/deadline.ts";
 import { type Fields, type FieldsSchema, headersCheck, isBinary } from "./request/validation.ts";
+import type { ResponseHeader } from "./response/headers.ts";
 
 /** The decoded values of query parameters. Every parameter is optional. */
 export type QueryOf<P extends TProperties> = { readonly [Name in keyof P]?: Static<P[Name]> };
@@ -82,6 +83,8 @@ export interface RouteOptions<Query extends TProperties, Body>
     readonly body?: TUnsafe<Body>;
     /** The response schemas by status. Every route can also respond with a problem document. */
     readonly response: Readonly<Record<number, TSchema>>;
+    /** The headers that the responses in `response` may have. */
+    readonly responseHeaders?: readonly ResponseHeader[];
   };
   /**
    * Serves a request. It rejects bad input before any change.
@@ -107,6 +110,7 @@ export interface Route extends BodyRules, MethodRules {
     readonly headers: FieldsSchema;
     readonly body?: TSchema;
     readonly response: Readonly<Record<number, TSchema>>;
+    readonly responseHeaders?: readonly ResponseHeader[];
   };
   /** The declared headers, in lower case. */
   readonly headerNames: readonly string[];

@@ -155,7 +155,11 @@ export const consoleRoutes: readonly Route[] = [
     kind: "admin",
     access: "public",
     mutates: false,
-    schema: { summary: "Redirect to the web console", response: { 302: noContent("Found") } },
+    schema: {
+      summary: "Redirect to the web console",
+      response: { 302: noContent("Found") },
+      responseHeaders: ["Location"],
+    },
     handler: async () => ({
       type: "plain",
       status: 302,

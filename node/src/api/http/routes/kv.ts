@@ -186,6 +186,14 @@ async function respondToDelete(call: Call): Promise<Response> {
 
 const value = binary("The value");
 const notModified = noContent("The key has an ETag that If-None-Match lists");
+const readHeaders = [
+  "ETag",
+  "X-KV-Revision",
+  "X-KV-Create-Revision",
+  "X-KV-Version",
+  "X-KV-Lease",
+  "X-KV-Staleness",
+] as const;
 
 /** The routes of `/v1/kv/{key}`. */
 export const kvRoutes: readonly Route[] = [
@@ -202,6 +210,7 @@ export const kvRoutes: readonly Route[] = [
       querystring: getParameters,
       headers: conditionHeaders,
       response: { 200: content("application/octet-stream", "OK", value), 304: notModified },
+      responseHeaders: readHeaders,
     },
     handler: respondToGet,
   }),
@@ -218,6 +227,7 @@ export const kvRoutes: readonly Route[] = [
       querystring: getParameters,
       headers: conditionHeaders,
       response: { 200: noContent("The key exists"), 304: notModified },
+      responseHeaders: readHeaders,
     },
     handler: respondToGet,
   }),
@@ -235,6 +245,7 @@ export const kvRoutes: readonly Route[] = [
       headers: { ...conditionHeaders, ...idempotencyHeaders },
       body: value,
       response: { 200: putResponseSchema, 201: putResponseSchema },
+      responseHeaders: ["ETag", "X-KV-Revision", "X-KV-Lease"],
     },
     handler: respondToPut,
   }),
@@ -250,6 +261,7 @@ export const kvRoutes: readonly Route[] = [
       params,
       headers: { ...ifMatchHeaders, ...idempotencyHeaders },
       response: { 200: deleteResponseSchema },
+      responseHeaders: ["X-KV-Revision"],
     },
     handler: respondToDelete,
   }),
