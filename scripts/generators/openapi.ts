@@ -1,40 +1,31 @@
-/**
- * Generates docs/reference/openapi.yaml from the routes' schemas, with `@fastify/swagger`. Nodes
- * don't ship that package.
- */
+/** Generates docs/reference/openapi.yaml from the routes' schemas. */
 import { STATUS_CODES } from "node:http";
-import swagger from "@fastify/swagger";
 import { errorTable, PROBLEM_MEDIA_TYPE, problemSchema } from "@kvcluster/protocol";
-import fastify, { type FastifyInstance, type FastifySchema } from "fastify";
 import { stringify } from "yaml";
 import { apiRoutes, type Route } from "../../node/src/api/http/index.ts";
+import { errorHeaders, responseHeaders } from "../../node/src/api/http/response/headers.ts";
 import { version } from "../../node/src/server/version.ts";
 import type { Generator } from "../generator.ts";
+import {
+  type Components,
+  capitalize,
+  convert,
+  mapValues,
+  type Schema,
+} from "../openapi-schemas.ts";
 
 const ORIGIN = "# Made by scripts/generators/openapi.ts from node/src/api/http. Do not edit.\n";
 
-interface Schema {
-  readonly title?: string;
-  readonly description?: string;
-  /** The definitions of a recursive schema. One of them is named after the schema's title. */
-  readonly $defs?: Readonly<Record<string, object>>;
-}
-
-/** Registers a schema that has a title as a component, and returns a reference to it. */
-function share(app: FastifyInstance, schema: Schema): object {
-  const { title, $defs } = schema;
-  if (title === undefined) return schema;
-  for (const [$id, part] of Object.entries($defs ?? { [title]: schema })) {
-    if (app.getSchema($id) === undefined) app.addSchema({ ...part, $id });
-  }
-  return { $ref: title };
+interface ResponseSchema extends Schema {
+  /** The schemas by media type, if the response isn't JSON. */
+  readonly content?: Readonly<Record<string, { readonly schema: Schema }>>;
 }
 
 /** Derives an operation ID: `GET /v1/cluster/members/{id}` → `getV1ClusterMembersId`. */
 function operationId({ method, path }: Route): string {
-  const words = path.split(/[^a-zA-Z0-9]+/).filter((word) => word !== "");
-  const capitalized = words.map((word) => word.charAt(0).toUpperCase() + word.slice(1));
-  return method.toLowerCase() + capitalized.join("");
+  const words = path.split(/[^a-zA-Z0-9]+/).map(capitalize);
+  // Release 0.1.0 had this suffix, and generated clients take their names from the ID.
+  return method.toLowerCase() + words.join("") + (method === "HEAD" ? "-head" : "");
 }
 
 function permissionOf({ access }: Route): string {
@@ -44,66 +35,116 @@ function permissionOf({ access }: Route): string {
     : `Requires the verb \`${access}\`.`;
 }
 
-function operationOf(app: FastifyInstance, route: Route): FastifySchema {
-  const { body, response } = route.schema;
-  const responses = Object.entries<Schema>(response).map(([status, schema]) => [
+function parametersOf({ schema }: Route, schemas: Components): object[] {
+  const places = { query: schema.querystring, path: schema.params, header: schema.headers };
+  return Object.entries(places).flatMap(([place, fields]) =>
+    // Generators take `format: binary` for a file, which they send in base64 or not at all.
+    Object.entries<Schema>(fields?.properties ?? {}).map(
+      ([name, { description, format, ...rest }]) => ({
+        name,
+        in: place,
+        required: place === "path",
+        description,
+        schema: convert(rest, schemas),
+      }),
+    ),
+  );
+}
+
+function requestBodyOf(
+  { schema, bodyType, emptyBody }: Route,
+  schemas: Components,
+): object | undefined {
+  if (schema.body === undefined) return undefined;
+  const type = bodyType === "value" ? "application/octet-stream" : "application/json";
+  const content = { [type]: { schema: convert(schema.body, schemas) } };
+  return { required: emptyBody === undefined, content };
+}
+
+function headersOf(names: readonly string[]): object {
+  return Object.fromEntries(names.map((name) => [name, { $ref: `#/components/headers/${name}` }]));
+}
+
+function contentOf(response: ResponseSchema, schemas: Components): object | undefined {
+  if (response.type === "null") return undefined;
+  const content = response.content ?? { "application/json": { schema: response } };
+  return mapValues(content, ({ schema }) => ({ schema: convert(schema, schemas) }));
+}
+
+function responsesOf({ method, schema }: Route, schemas: Components): object {
+  const responses = Object.entries<ResponseSchema>(schema.response).map(([status, response]) => [
     status,
-    { description: schema.description ?? STATUS_CODES[status], ...share(app, schema) },
-  ]);
-  return {
-    ...route.schema,
-    operationId: operationId(route),
-    ...(route.access === "public" ? { security: [] } : { description: permissionOf(route) }),
-    ...(body === undefined ? {} : { body: share(app, body) }),
-    ...(route.bodyType === "value" ? { consumes: ["application/octet-stream"] } : {}),
-    response: {
-      ...Object.fromEntries(responses),
-      default: {
-        description: "A problem document (RFC 9457)",
-        content: { [PROBLEM_MEDIA_TYPE]: { schema: { $ref: "Problem" } } },
-      },
+    {
+      description: response.description ?? STATUS_CODES[status],
+      headers: schema.responseHeaders && headersOf(schema.responseHeaders),
+      content: contentOf(response, schemas),
     },
+  ]);
+  const bodiless = { description: "An error, without a body", headers: headersOf(errorHeaders) };
+  return {
+    ...Object.fromEntries(responses),
+    ...(method === "HEAD" ? { "4XX": bodiless, "5XX": bodiless } : {}),
+    // ogen returns problems as Go errors only if all operations have the same default.
+    default: { $ref: "#/components/responses/Error" },
+  };
+}
+
+function operationOf(route: Route, schemas: Components): object {
+  return {
+    operationId: operationId(route),
+    summary: route.schema.summary,
+    ...(route.access === "public" ? { security: [] } : { description: permissionOf(route) }),
+    parameters: parametersOf(route, schemas),
+    requestBody: requestBodyOf(route, schemas),
+    responses: responsesOf(route, schemas),
   };
 }
 
 /** The OpenAPI 3.1 document of the HTTP API. */
-export async function describeApi(): Promise<object> {
-  await using app = fastify({ exposeHeadRoutes: false });
-  // This fastify instance serves no requests, so its schema compilers are stubs.
-  app.setValidatorCompiler(() => () => true).setSerializerCompiler(() => JSON.stringify);
-  await app.register(swagger, {
-    exposeHeadRoutes: true,
-    convertConstToEnum: false,
-    refResolver: { buildLocalReference: (schema) => String(schema["$id"]) },
-    openapi: {
-      openapi: "3.1.0",
-      info: {
-        title: "KVCluster",
-        version,
-        description: "A strongly consistent, encrypted, Raft-replicated key-value store.",
-        license: { name: "Apache-2.0", identifier: "Apache-2.0" },
-      },
-      servers: [{ url: "/" }],
-      security: [{ token: [] }],
-      components: {
-        securitySchemes: { token: { type: "http", scheme: "bearer", bearerFormat: "JWT" } },
-      },
-    },
-  });
+export function describeApi(): object {
+  const schemas: Components = {};
   const codes = Object.entries(errorTable).map(([code, { status }]) => `\`${code}\` ${status}`);
-  share(app, { ...problemSchema, description: `Codes: ${codes.join(", ")}` });
+  const problem = convert({ ...problemSchema, description: `Codes: ${codes.join(", ")}` }, schemas);
+  const paths: Record<string, object> = {};
   for (const route of apiRoutes) {
-    const { method, url } = route;
-    app.route({ method, url, schema: operationOf(app, route), handler: () => undefined });
+    const { path, method } = route;
+    paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(route, schemas) };
   }
-  await app.ready();
-  return app.swagger();
+  return {
+    openapi: "3.1.0",
+    info: {
+      title: "KVCluster",
+      version,
+      description:
+        "A strongly consistent, encrypted, Raft-replicated key-value store. " +
+        "Every response also has the headers X-KV-Node and X-Request-Id.",
+      license: { name: "Apache-2.0", identifier: "Apache-2.0" },
+    },
+    servers: [{ url: "/" }],
+    security: [{ token: [] }],
+    paths,
+    components: {
+      securitySchemes: { token: { type: "http", scheme: "bearer", bearerFormat: "JWT" } },
+      headers: mapValues(responseHeaders, ([type, description]) => ({
+        description,
+        schema: convert({ type }, schemas),
+      })),
+      responses: {
+        Error: {
+          description: "A problem document (RFC 9457)",
+          headers: headersOf(errorHeaders),
+          content: { [PROBLEM_MEDIA_TYPE]: { schema: problem } },
+        },
+      },
+      schemas,
+    },
+  };
 }
 
 export const generator: Generator = {
   name: "openapi",
   generate: async () => {
-    const text = stringify(await describeApi(), { lineWidth: 100, aliasDuplicateObjects: false });
+    const text = stringify(describeApi(), { lineWidth: 100, aliasDuplicateObjects: false });
     return [{ path: "docs/reference/openapi.yaml", content: ORIGIN + text }];
   },
 };
