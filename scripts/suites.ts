@@ -106,6 +106,7 @@ export const suites: readonly Suite[] = [
     isExclusive: true,
     findObstacle: () => whyNoControlGroups() ?? needs("g++")(),
   },
+  { name: "languages", tier: "test-integration" },
   { name: "security", tier: "test-integration" },
   { name: "operator-process", tier: "test-integration" },
   { name: "operator", tier: "test-integration", fileMinutesMax: 60 },

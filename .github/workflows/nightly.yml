@@ -46,6 +46,7 @@ jobs:
           - packages
           - conformance
           - ecosystem
+          - languages
           - newcomer release
           - arm64
     env:
@@ -60,12 +61,12 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           test-tools: "true"
-      - if: matrix.suite == 'large-kubernetes' || matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients' || matrix.suite == 'ecosystem' || matrix.suite == 'operator'
+      - if: matrix.suite == 'large-kubernetes' || matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients' || matrix.suite == 'ecosystem' || matrix.suite == 'languages' || matrix.suite == 'operator'
         uses: actions/setup-go@v6
         with:
           go-version: stable
           cache: false
-      - if: matrix.suite == 'ecosystem'
+      - if: matrix.suite == 'ecosystem' || matrix.suite == 'languages'
         uses: mamba-org/setup-micromamba@v2
       - if: matrix.suite == 'arm64' || matrix.suite == 'slow-links'
         run: |

@@ -71,16 +71,12 @@ export function fromGo(module: string, source: string): string {
   return join(installOnce(["go", "build", "-mod=mod", "."], files), "program");
 }
 
-/**
- * Installs npm packages together, and returns their node_modules directory.
- * @param specs `name@version`
- */
-export function npmModules(...specs: readonly string[]): string {
-  const install = ["npm", "install", "--ignore-scripts", ...specs];
-  return join(installOnce(install, { "package.json": "{}" }), "node_modules");
+/** Installs npm packages, each `name@version`, and returns the parent of their node_modules. */
+export function installNpm(...specs: readonly string[]): string {
+  return installOnce(["npm", "install", "--ignore-scripts", ...specs], { "package.json": "{}" });
 }
 
 /** Installs an npm package and returns its exports. */
 export function fromNpm(name: string, version: string): ReturnType<NodeJS.Require> {
-  return createRequire(npmModules(`${name}@${version}`))(name);
+  return createRequire(`${installNpm(`${name}@${version}`)}/`)(name);
 }
