@@ -21,6 +21,8 @@ const groups: readonly Group[] = [
       "api.md",
       "client.md",
       "reference/client.md",
+      "python.md",
+      "go.md",
       "etcd.md",
       "etcd-programs.md",
       "etcd-monitoring.md",
