@@ -66,7 +66,7 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - if: matrix.suite == 'ecosystem' || matrix.suite == 'languages'
+      - if: matrix.suite == 'ecosystem' || matrix.suite == 'languages' || matrix.suite == 'packages'
         uses: mamba-org/setup-micromamba@v2
       - if: matrix.suite == 'arm64' || matrix.suite == 'slow-links'
         run: |

@@ -40,7 +40,6 @@ test("a lease is renewed until it's revoked", async () => {
   await Promise.race([node.gotRequests(3), isLost]);
   isLost.catch(() => undefined);
   assert.deepEqual(node.received.slice(0, 2), ["POST /v1/leases", "POST /v1/leases/7/renew"]);
-  node.behaviour = (_request, response) => void response.end("{}");
   await lease.revoke();
   assert.equal(node.received.at(-1), "DELETE /v1/leases/7");
   assert.match(await lost(lease), /revoked/);

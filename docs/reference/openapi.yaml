@@ -1016,7 +1016,7 @@ paths:
         - name: Last-Event-ID
           in: header
           required: false
-          description: Resumes after this revision
+          description: Resumes after the event with this ID
           schema:
             type: string
         - name: X-KV-Timeout-Ms
@@ -4414,7 +4414,7 @@ components:
       properties:
         revision:
           type: integer
-          description: Also the id of the event
+          description: All changes up to this revision have been sent
           format: int64
         changes:
           type: array

@@ -23,6 +23,7 @@ const groups: readonly Group[] = [
       "reference/client.md",
       "python.md",
       "go.md",
+      "browser.md",
       "etcd.md",
       "etcd-programs.md",
       "etcd-monitoring.md",

@@ -22,6 +22,9 @@ const change = jsonObject({
 /** Data of an event: all matching changes of one revision. Empty in a `progress` event. */
 export type WatchedRevision = DocumentOf<typeof watchedRevisionSchema>;
 export const watchedRevisionSchema = jsonObject(
-  { revision: integer("Also the id of the event"), changes: Type.Array(change) },
+  {
+    revision: integer("All changes up to this revision have been sent"),
+    changes: Type.Array(change),
+  },
   { title: "WatchedRevision" },
 );

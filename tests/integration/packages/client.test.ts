@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { npmModules } from "../ecosystem/install.test-kit.ts";
+import { installNpm } from "../ecosystem/install.test-kit.ts";
 import { DEADLINE, shareCluster } from "../harness/cluster.test-kit.ts";
 import {
   directory,
@@ -16,10 +16,11 @@ import {
 
 const root = join(import.meta.dirname, "../../..");
 const tsc = join(root, "node_modules/.bin/tsc");
-const tools = npmModules(
+const installed = installNpm(
   ...["publint@0.3.25", "@arethetypeswrong/cli@0.18.5", "jest@30.5.2"],
   ...["typescript@5.9.3", "@types/node@20.19.43"],
 );
+const tools = join(installed, "node_modules");
 const archive = await install("client");
 const onShared = shareCluster({ nodes: 1 });
 

@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import { chromium } from "playwright-core";
 import { browserProgram } from "../../../scripts/suites.ts";
 import { listenOn } from "../../listen.test-kit.ts";
-import { npmModules } from "../ecosystem/install.test-kit.ts";
+import { installNpm } from "../ecosystem/install.test-kit.ts";
 import { DEADLINE, shareCluster } from "../harness/cluster.test-kit.ts";
 import { choosePorts } from "../harness/ports.test-kit.ts";
 import {
@@ -22,10 +22,11 @@ import {
 const root = join(import.meta.dirname, "../../..");
 const bun = `@oven/bun-linux-${process.arch === "x64" ? "x64" : "aarch64"}`;
 const deno = `@deno/linux-${process.arch}-glibc`;
-const tools = npmModules(
+const installed = installNpm(
   ...[`${bun}@1.5.0`, `${deno}@2.9.6`, "webpack@5.114.5", "webpack-cli@8.0.0", "vite@8.4.6"],
   ...["rollup@5.2.1", "@rollup/plugin-node-resolve@16.1.0"],
 );
+const tools = join(installed, "node_modules");
 const esbuild = join(root, "node_modules/.bin/esbuild");
 await install("client");
 
