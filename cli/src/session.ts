@@ -26,7 +26,9 @@ function parseFormat(text: string | undefined): OutputFormat | null {
 /** Imports and creates the client, so that help and local commands start without loading it. */
 export async function createClient(options: KVStoreClientOptions): Promise<KVStoreClient> {
   const { KVStoreClient } = await import("@kvcluster/client/store-client");
-  return new KVStoreClient(options);
+  // Each command limits its own concurrency, and kv bench needs a connection for each client.
+  const limits = { connectionsPerEndpointMax: 1_000, ...options.limits };
+  return new KVStoreClient({ ...options, limits });
 }
 
 export class Session {

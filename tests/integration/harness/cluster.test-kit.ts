@@ -297,6 +297,8 @@ export class TestCluster {
     const client = new KVStoreClient({
       ...(ca === undefined ? {} : { tls: { ca } }),
       ...options,
+      // One client stands for many applications.
+      limits: { connectionsPerEndpointMax: 256, ...options.limits },
       auth: { secretFile: this.secrets.tokenSecret, user, grants: everything },
     });
     this.#clients.push(client);
