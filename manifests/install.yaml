@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart db53e7a1e7e8df40ac4c4a9c7c5ce48b
+# chart 920c1e1c25b8a7fa850a2fff38812bc7
 ---
 apiVersion: v1
 kind: Namespace
@@ -2395,6 +2395,11 @@ spec:
                             maxLength: 253
                         required:
                           - name
+                    patch:
+                      type: object
+                      description: Other fields of `PodSpec` for all of the store's pods, such as `hostUsers`. The operator rejects those that it relies on, and reports `Misconfigured`.
+                      x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                   default:
                     labels: {}
                     annotations: {}

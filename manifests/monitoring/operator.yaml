@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart db53e7a1e7e8df40ac4c4a9c7c5ce48b
+# chart 920c1e1c25b8a7fa850a2fff38812bc7
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

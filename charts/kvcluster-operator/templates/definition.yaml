@@ -2096,6 +2096,11 @@ spec:
                             maxLength: 253
                         required:
                           - name
+                    patch:
+                      type: object
+                      description: Other fields of `PodSpec` for all of the store's pods, such as `hostUsers`. The operator rejects those that it relies on, and reports `Misconfigured`.
+                      x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-map-type: atomic
                   default:
                     labels: {}
                     annotations: {}

@@ -161,6 +161,7 @@ export const fullSpec: JsonObject = {
     labels: { team: "storage" },
     annotations: { "example.com/owner": "storage" },
     nodeSelector: { disk: "ssd" },
+    patch: { dnsConfig: { options: [{ name: "ndots", value: "3" }] } },
     affinity: { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [] } },
     tolerations: [{ key: "dedicated", operator: "Exists" }],
     topologySpreadConstraints: [

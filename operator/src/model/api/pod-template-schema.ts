@@ -98,6 +98,12 @@ export const podTemplateSchema = Type.Object(
       description: "Sidecar containers. The node serves only while all are ready.",
       max: 16,
     }),
+    patch: Type.Optional(
+      opaque(
+        "Other fields of `PodSpec` for all of the store's pods, such as `hostUsers`. The " +
+          "operator rejects those that it relies on, and reports `Misconfigured`.",
+      ),
+    ),
   },
   { description: "Additions to the pods that the operator creates. A change rolls the pods." },
 );

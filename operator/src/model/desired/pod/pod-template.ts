@@ -19,6 +19,7 @@ import type { JsonObject } from "../json.ts";
 import { stableHash } from "../stable-hash.ts";
 import { schemeOf } from "../tls.ts";
 import { buildNodeContainer } from "./node-container.ts";
+import { podPatch } from "./patch.ts";
 import { placement } from "./placement.ts";
 import { volumes, withCurrentVolume } from "./volumes.ts";
 
@@ -51,6 +52,7 @@ export function podSecurityContext({ spec }: KVCluster): JsonObject {
 export function basePodSpec(cluster: KVCluster): JsonObject {
   const { imagePullSecrets } = cluster.spec.podTemplate;
   return {
+    ...podPatch(cluster),
     serviceAccountName: namesOf(cluster).serviceAccount,
     automountServiceAccountToken: false,
     enableServiceLinks: false,

@@ -12,6 +12,7 @@ import { differencesFrom } from "../../desired/difference.ts";
 import type { Outage } from "../../desired/inputs.ts";
 import { valueAt } from "../../desired/json.ts";
 import { additionsTo } from "../../desired/pod/additions.ts";
+import { patchErrors } from "../../desired/pod/patch.ts";
 import { mountErrors } from "../../desired/pod/volumes.ts";
 import { evictionsMax } from "../../desired/pod-disruption-budget.ts";
 import { describeMutation, isAccepted } from "../../desired/webhook-changes.ts";
@@ -119,6 +120,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...userErrors(observed),
       ...policyErrors(cluster),
       ...mountErrors(cluster),
+      ...patchErrors(cluster),
       ...sizeErrors(observed),
       ...foreign,
     ],
