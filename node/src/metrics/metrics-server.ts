@@ -82,17 +82,17 @@ function send(response: ServerResponse, reply: Reply, head: boolean): void {
  * Renders the page for everyone who waits for it, at most once per interval, so that a flood of
  * scrapes can't delay writes. A page is never older than the request for it.
  */
-function shareRendering({ contentType, render }: MetricsPage): MetricsPage {
+function shareRendering(page: MetricsPage): MetricsPage {
   let next: Promise<string> | null = null;
   let renderedAtMs = Number.NEGATIVE_INFINITY;
   const renderNext = async (): Promise<string> => {
     await wait(Math.max(0, renderedAtMs + RENDER_INTERVAL_MS - performance.now()));
     next = null;
     renderedAtMs = performance.now();
-    return render();
+    return page.render();
   };
   return {
-    contentType,
+    contentType: page.contentType,
     render: () => {
       next ??= renderNext();
       return next;
