@@ -28,7 +28,7 @@ data:
       return { status = "Healthy", message = message }
     end
     return { status = "Progressing", message = message }
-  resource.customizations.health.kvcluster.io_KVRestore: |
+  resource.customizations.health.kvcluster.io_KVRestore: &readyOrStalled |
     local status = obj.status or {}
     local conditions = {}
     for _, condition in ipairs(status.conditions or {}) do
@@ -36,7 +36,7 @@ data:
     end
     local ready, stalled = conditions.Ready, conditions.Stalled
     if obj.metadata.deletionTimestamp ~= nil then
-      return { status = "Progressing", message = "the KVRestore is being deleted" }
+      return { status = "Progressing", message = "the resource is being deleted" }
     end
     if ready == nil or status.observedGeneration ~= obj.metadata.generation then
       return { status = "Progressing", message = "the operator hasn't seen this spec yet" }
@@ -48,3 +48,4 @@ data:
       return { status = "Healthy", message = ready.message }
     end
     return { status = "Progressing", message = ready.message }
+  resource.customizations.health.kvcluster.io_KVUser: *readyOrStalled

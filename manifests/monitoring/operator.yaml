@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 920c1e1c25b8a7fa850a2fff38812bc7
+# chart 431c535e00bbe2990304f146dba5c0e0
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -26,6 +26,11 @@ export function whileLeading(
       execute: (cluster, action) => guarded(() => kube.execute(cluster, action)),
       writeStatus: (cluster, status) => guarded(() => kube.writeStatus(cluster, status)),
       recordEvent: (cluster, event) => guarded(() => kube.recordEvent(cluster, event)),
+      users: {
+        list: (key, mode) => kube.users.list(key, mode),
+        secret: (user) => kube.users.secret(user),
+        execute: (action) => guarded(() => kube.users.execute(action)),
+      },
     },
     members: {
       queryNodes: (cluster, access) => members.queryNodes(cluster, access),

@@ -3,7 +3,12 @@
  * values, its alerts, and the manifests that are rendered from it.
  */
 import { stringify } from "yaml";
-import { kvClusterCrd, kvRestoreCrd, operatorRuleGroups } from "../../operator/src/model/index.ts";
+import {
+  kvClusterCrd,
+  kvRestoreCrd,
+  kvUserCrd,
+  operatorRuleGroups,
+} from "../../operator/src/model/index.ts";
 import { definitionTemplate } from "../charts/definition-template.ts";
 import { chartManifests } from "../charts/manifests.ts";
 import { valuesReference } from "../charts/values-reference.ts";
@@ -31,6 +36,10 @@ export const generator: Generator = {
       {
         path: "charts/kvcluster-operator/templates/definition-restore.yaml",
         content: definitionTemplate(crdText(kvRestoreCrd)),
+      },
+      {
+        path: "charts/kvcluster-operator/templates/definition-user.yaml",
+        content: definitionTemplate(crdText(kvUserCrd)),
       },
       { path: "charts/kvcluster/values.schema.json", content: valuesSchema(text) },
       { path: "charts/kvcluster-operator/files/alerts.yaml", content: alerts() },

@@ -1,4 +1,4 @@
-/** Generates the field references of KVCluster and KVRestore from their schemas. */
+/** Generates the field references of KVCluster, KVRestore and KVUser from their schemas. */
 import {
   fillDefaults,
   isJsonObject,
@@ -8,6 +8,7 @@ import {
   resourceNames,
   restoreStructure,
   rootStructure,
+  userStructure,
 } from "../../operator/src/model/index.ts";
 import type { Generator } from "../generator.ts";
 
@@ -203,10 +204,22 @@ ${specSections(restoreStructure)}
 ${statusSection(restoreStructure)}`;
 }
 
+function userPage(): string {
+  return `${ORIGIN}
+
+# KVUser
+
+\`kvcluster.io/v1alpha1\`, namespaced. [An application's access to a store](../users.md#on-kubernetes).
+
+${specSections(userStructure)}
+${statusSection(userStructure)}`;
+}
+
 export const generator: Generator = {
   name: "kvcluster",
   generate: () => [
     { path: "docs/reference/kvcluster.md", content: page() },
     { path: "docs/reference/kvrestore.md", content: restorePage() },
+    { path: "docs/reference/kvuser.md", content: userPage() },
   ],
 };

@@ -18,6 +18,12 @@ owners needs delete where the admission plugin OwnerReferencesPermissionEnforcem
 - apiGroups: [kvcluster.io]
   resources: [kvrestores/status]
   verbs: [patch]
+- apiGroups: [kvcluster.io]
+  resources: [kvusers]
+  verbs: [list, watch]
+- apiGroups: [kvcluster.io]
+  resources: [kvusers/status]
+  verbs: [patch]
 # Children are owned with blockOwnerDeletion, which OwnerReferencesPermissionEnforcement checks.
 - apiGroups: [kvcluster.io]
   resources: [kvclusters/finalizers]
@@ -93,6 +99,6 @@ owners needs delete where the admission plugin OwnerReferencesPermissionEnforcem
 {{- define "kvcluster-operator.definitionRule" -}}
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  resourceNames: [kvclusters.kvcluster.io, kvrestores.kvcluster.io]
+  resourceNames: [kvclusters.kvcluster.io, kvrestores.kvcluster.io, kvusers.kvcluster.io]
   verbs: [get]
 {{- end }}

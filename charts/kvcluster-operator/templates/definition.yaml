@@ -942,6 +942,47 @@ spec:
                                 message: must be ASCII without spaces, and end with a slash
                         required:
                           - name
+                    userNamespaces:
+                      type: array
+                      description: The namespaces whose KVUsers get access. The store's own must be listed, too.
+                      maxItems: 64
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      x-kubernetes-validations:
+                        - rule: self.all(a, self.exists_one(b, a.prefix.startsWith(b.prefix)))
+                          message: no prefix may begin with another one
+                        - rule: self.map(a, a.usersMax).sum() <= 200
+                          message: "lower usersMax: its sum must be at most 200"
+                      items:
+                        type: object
+                        properties:
+                          name:
+                            type: string
+                            description: Name of a Kubernetes namespace.
+                            minLength: 1
+                            maxLength: 63
+                            x-kubernetes-validations:
+                              - rule: "!format.dns1123Label().validate(self).hasValue()"
+                                message: must be lower-case letters, digits and '-', beginning and ending with a letter or digit
+                          prefix:
+                            type: string
+                            description: The key prefix that confines its KVUsers.
+                            minLength: 1
+                            maxLength: 64
+                            x-kubernetes-validations:
+                              - rule: self.matches('^[!-~]*/$')
+                                message: must be ASCII without spaces, and end with a slash
+                          usersMax:
+                            type: integer
+                            description: Maximum number of its KVUsers.
+                            minimum: 1
+                            maximum: 200
+                            default: 8
+                            format: int32
+                        required:
+                          - name
+                          - prefix
                     policies:
                       type: array
                       description: Who may do what. Without policies, only administrators' tokens work.

@@ -9,7 +9,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kvcluster.io]
-    resources: [kvclusters, kvrestores]
+    resources: [kvclusters, kvrestores, kvusers]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -22,7 +22,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.io]
-    resources: [kvclusters, kvrestores]
+    resources: [kvclusters, kvrestores, kvusers]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [kvcluster.io]
     resources: [kvclusters/scale]

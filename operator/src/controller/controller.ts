@@ -64,13 +64,17 @@ export class Controller {
   }
 
   async #reconcile(key: ClusterKey): Promise<void> {
-    const { reconcile, clock, metrics, log } = this.#options;
+    const { reconcile, clock, metrics, log, queue, resyncMs } = this.#options;
     const startedAt = clock.monotonic();
     const took = (): number => clock.monotonic() - startedAt;
     try {
       const result = await reconcile(key);
       if (result.type === "gone") this.#forget(key, took());
       else this.#handleResult(key, result, took());
+      for (const { attempted, code, message } of result.userFailures ?? []) {
+        log.warn({ ...key, code, reason: message }, `could not ${attempted}`);
+        queue.addAfter(textOf(key), resyncMs);
+      }
     } catch (error) {
       // Either the resource couldn't be read or there is a bug. Report the error and retry.
       metrics.noteReconcile("error", took());

@@ -11,14 +11,14 @@ import { type CrdError, checkCrd } from "./crd-check.ts";
 async function check(
   t: TestContext,
   respond: (request: Exchange) => void,
-  secondResponse?: (request: Exchange) => void,
+  ...later: readonly ((request: Exchange) => void)[]
 ): Promise<CrdError | null> {
   const server = await ScriptedApiServer.start(t);
   const checked = checkCrd(server.connect(new ManualClock()));
   const request = await server.next();
   assert.match(request.path, /customresourcedefinitions\/kvclusters\.kvcluster\.io$/);
   respond(request);
-  secondResponse?.(await server.next());
+  for (const next of later) next(await server.next());
   return await checked;
 }
 
@@ -29,13 +29,15 @@ function withVersion(version: string) {
 
 test("a CRD with the operator's schema version or a newer one is accepted", async (t) => {
   for (const reply of [withVersion(`${SCHEMA_VERSION}`), withVersion(`${SCHEMA_VERSION + 1}`)]) {
-    assert.equal(await check(t, reply, reply), null);
+    assert.equal(await check(t, reply, reply, reply), null);
   }
 });
 
-test("the CRD of KVRestore is required, too", async (t) => {
+test("the CRDs of KVRestore and KVUser are required, too", async (t) => {
   const absent = (request: Exchange): void => request.reject(404, "NotFound");
-  const problem = await check(t, withVersion(`${SCHEMA_VERSION}`), absent);
+  const current = withVersion(`${SCHEMA_VERSION}`);
+  assert.match((await check(t, current, current, absent))?.message ?? "", /apply crds\/kvusers/);
+  const problem = await check(t, current, absent);
   assert.match(problem?.message ?? "", /apply crds\/kvrestores\.kvcluster\.io\.yaml/);
 });
 

@@ -18,7 +18,7 @@ const PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
  * @throws KubeError if a CRD can't be read
  */
 export async function checkCrd(connection: KubeConnection): Promise<CrdError | null> {
-  for (const { plural } of [resources.kvCluster, resources.kvRestore]) {
+  for (const { plural } of [resources.kvCluster, resources.kvRestore, resources.kvUser]) {
     const problem = await checkOne(connection, `${plural}.${API_GROUP}`);
     if (problem !== null) return problem;
   }

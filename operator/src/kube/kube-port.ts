@@ -1,4 +1,5 @@
 /** The reconciler's interface to the API server. It assembles the modules of this directory. */
+
 import {
   API_GROUP,
   API_VERSION,
@@ -19,6 +20,7 @@ import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
 import { execute } from "./cluster-actions.ts";
 import type { EventRecorder } from "./event-recorder.ts";
+import { ApiServerUsers } from "./kv-users-port.ts";
 import { type ObserveParts, observeCluster } from "./observe/cluster.ts";
 import { decodeCluster } from "./observe/shards.ts";
 import { renewCertificates } from "./secrets/certificate-renewal.ts";
@@ -43,6 +45,7 @@ export function createKubePort(options: KubePortOptions): KubePort {
 }
 
 class ApiServerPort implements KubePort {
+  readonly users: ApiServerUsers;
   readonly #connection: KubeConnection;
   readonly #caches: Caches;
   readonly #events: EventRecorder;
@@ -55,6 +58,7 @@ class ApiServerPort implements KubePort {
   readonly #versions = new WeakMap<KVCluster["metadata"], string>();
 
   constructor({ connection, caches, issuer, events, clock }: KubePortOptions) {
+    this.users = new ApiServerUsers({ connection, caches, clock });
     this.#connection = connection;
     this.#caches = caches;
     this.#events = events;
@@ -103,7 +107,7 @@ class ApiServerPort implements KubePort {
       const { namespace, name, uid } = cluster.metadata;
       const fresh = await this.cluster({ namespace, name }, "fresh");
       if (fresh?.metadata.uid !== uid || fresh.spec.paused) return;
-      return await updatePassword(this.#connection, fresh, action.user);
+      return await updatePassword(this.#connection, fresh, action);
     }
     const applied = await execute(this.#connection, cluster, action);
     if (applied === null) return;

@@ -1,25 +1,44 @@
-/** Changes one of the operator's users. It never changes a user that someone else created. */
+/** Changes one of the operator's users or roles. It never changes one that someone else created. */
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
-import { OPERATOR_NAME, type UserChange } from "../model/index.ts";
+import type { UserChange } from "../model/index.ts";
 
-export async function changeUser({ admin }: KVStoreClient, change: UserChange): Promise<void> {
-  const { name } = change;
-  const managedBy = OPERATOR_NAME;
-  try {
-    if (change.type === "create") {
-      await admin.putUser(name, { ...change.user, roles: [], managedBy }, { create: true });
-      return;
-    }
-    // The user is read again, because its owner or its roles may have changed since the plan.
+/** These errors mean that the plan is outdated. The next reconcile makes a new one. */
+const OUTDATED = ["USER_EXISTS", "USER_NOT_FOUND", "ROLE_NOT_FOUND", "CONDITION_FAILED"];
+
+function ignoreOutdated(error: unknown): null {
+  if (error instanceof KVClientError && OUTDATED.includes(error.code)) return null;
+  throw error;
+}
+
+export async function changeUser(
+  client: KVStoreClient,
+  change: UserChange,
+  managedBy: string,
+): Promise<void> {
+  await send(client, change, managedBy).catch(ignoreOutdated);
+}
+
+/** Reads the user or role again first, because it may have changed since the plan. */
+async function send(
+  { admin }: KVStoreClient,
+  change: UserChange,
+  managedBy: string,
+): Promise<void> {
+  const { name, type } = change;
+  if (type === "create") {
+    await admin.putUser(name, { roles: [], ...change.user, managedBy }, { create: true });
+  } else if (type === "putRole" || type === "deleteRole") {
+    // Nodes of 0.1.0 have no conditional writes of roles.
+    const live = await admin.role(name).catch(ignoreOutdated);
+    if (live !== null && live.managedBy !== managedBy) return;
+    if (type === "putRole")
+      await admin.putRole(name, { permissions: change.permissions, managedBy });
+    else await admin.deleteRole(name);
+  } else {
     const live = await admin.user(name);
     if (live.managedBy !== managedBy) return;
     const kept = { roles: live.roles, managedBy, ifUnchanged: live };
-    if (change.type === "delete") await admin.deleteUser(name);
-    else await admin.putUser(name, { ...change.user, ...kept });
-  } catch (error) {
-    // The plan is outdated, and the next reconcile makes a new one.
-    const code = error instanceof KVClientError ? error.code : null;
-    if (code !== "USER_EXISTS" && code !== "USER_NOT_FOUND" && code !== "CONDITION_FAILED")
-      throw error;
+    if (type === "update") await admin.putUser(name, { ...kept, ...change.user });
+    else await admin.deleteUser(name);
   }
 }

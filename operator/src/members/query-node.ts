@@ -14,7 +14,7 @@ export interface QueryOptions {
   readonly withShards?: boolean;
   /** Whether the leader is also queried for the backup status. */
   readonly withBackup?: boolean;
-  /** Whether the leader is also queried for the users. */
+  /** Whether the leader is also queried for the users and roles. */
   readonly withUsers?: boolean;
 }
 
@@ -34,17 +34,17 @@ export async function queryNode(
     return { pod, type: "unreachable", why: `node "${readiness.node}" responds at its address` };
   }
   const hasMap = withShards && readiness.role === "leader" && readiness.leader !== null;
+  const hasUsers = withUsers && readiness.role === "leader";
   // Only the cluster status is needed to manage members, so the other queries may fail.
-  const [status, own, shards, backup, users] = await Promise.all([
+  const [status, own, shards, backup, users, roles] = await Promise.all([
     queryStatus(readiness, client),
     client.status({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull),
     hasMap ? client.admin.shards({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull) : null,
     withBackup && readiness.role === "leader"
       ? client.admin.backupStatus({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull)
       : null,
-    withUsers && readiness.role === "leader"
-      ? client.admin.users({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull)
-      : null,
+    hasUsers ? client.admin.users({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull) : null,
+    hasUsers ? client.admin.roles({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull) : null,
   ]);
   const reasons = typeof status === "string" ? [...readiness.reasons, status] : readiness.reasons;
   return {
@@ -56,7 +56,8 @@ export async function queryNode(
     ...(readiness.missesShards === true ? { missesShards: true } : {}),
     ...(shards === null ? {} : { shards }),
     ...(backup === null ? {} : { backup }),
-    ...(users === null ? {} : { users }),
+    ...(users && { users }),
+    ...(roles && { roles }),
     reasons,
     status: typeof status === "string" ? null : status,
     version: own?.version ?? null,

@@ -50,7 +50,8 @@ export async function executeStoreAction(store: Store, action: StoreAction): Pro
       await leaderOf(store).admin.recoverShards({ shards: action.shards });
       return { type: "done" };
     case "updateUsers":
-      for (const change of action.changes) await changeUser(leaderOf(store), change);
+      for (const change of action.changes)
+        await changeUser(leaderOf(store), change, action.managedBy);
       return { type: "done" };
     case "updateAddresses": {
       const addresses = addressesIn(store, action.member);

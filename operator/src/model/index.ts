@@ -5,12 +5,13 @@ export {
   checkSchemaVersion,
   kvClusterCrd,
   kvRestoreCrd,
+  kvUserCrd,
   resourceNames,
   SCHEMA_VERSION,
   SCHEMA_VERSION_ANNOTATION,
   type SchemaError,
 } from "./api/crd.ts";
-export { decodeKVCluster, isKVRestore } from "./api/decode.ts";
+export { decodeKVCluster, isKVRestore, isKVUser } from "./api/decode.ts";
 export { fillDefaults } from "./api/defaults.ts";
 export { isJsonObject, type Json, type JsonObject } from "./api/json.ts";
 export { restoreStructure } from "./api/restore-schema.ts";
@@ -22,9 +23,12 @@ export type {
   KVClusterSpec,
   KVClusterStatus,
   KVRestore,
+  KVUser,
+  PasswordSpec,
   Rejection,
   TlsMode,
 } from "./api/types.ts";
+export { userStructure } from "./api/user-schema.ts";
 export { keepAnnotations } from "./desired/argo-cd.ts";
 export { childKey, desiredChildren, isNeededByPods } from "./desired/children.ts";
 export { trustedCaCerts } from "./desired/config/ca-config-map.ts";
@@ -69,6 +73,9 @@ export {
   generationOfTemplate,
   INSTANCE_LABEL,
   INTENT_ANNOTATION,
+  KV_USER_MANAGER,
+  kvUserName,
+  kvUserSecretName,
   memberAddresses,
   NODE_CONTAINER,
   OPERATOR_NAME,
@@ -98,6 +105,7 @@ export {
 } from "./names.ts";
 export type {
   Capabilities,
+  ConnectionData,
   IssuerView,
   NodePhase,
   NodeView,
@@ -107,6 +115,7 @@ export type {
   ObservedCertificates,
   ObservedClaim,
   ObservedKeyRing,
+  ObservedKVUsers,
   ObservedOwnership,
   ObservedPassword,
   ObservedPlanPod,
@@ -117,6 +126,7 @@ export type {
   ObservedSecret,
   ObservedShard,
   ObservedStatefulSet,
+  ObservedUserSecret,
   OperatorDefaults,
   PlanOutcome,
   RecoveryOutcome,
@@ -125,13 +135,16 @@ export type {
   VolumeContents,
 } from "./observed.ts";
 export type {
+  AcceptedIds,
   Action,
   ApplyAction,
   CreateSecretAction,
   EventIntent,
   KubeAction,
+  KVUserAction,
   Plan,
   StoreAction,
+  StoreForUsers,
   UserChange,
 } from "./plan/action.ts";
 export { planChildren } from "./plan/children/children.ts";
@@ -142,10 +155,13 @@ export { currentGeneration } from "./plan/recovery/volume-generation.ts";
 export { renewalWants } from "./plan/secrets/certificates.ts";
 export { type Lifetime, planRenewal, type Renewal } from "./plan/secrets/renewal.ts";
 export { type NeededSecret, neededSecrets } from "./plan/secrets/secrets.ts";
-export { passwordChange } from "./plan/secrets/users.ts";
 export { conditionOf, hasNewAlarm } from "./plan/status/condition.ts";
 export { type EventReason, eventReasons } from "./plan/status/reasons.ts";
 export { withFailedAction } from "./plan/status/stalled.ts";
+export { passwordChange } from "./plan/users/accounts.ts";
+export { admit, isWatched } from "./plan/users/admission.ts";
+export { planKVUsers, type UserTask } from "./plan/users/kv-users.ts";
+export { planUserStatus } from "./plan/users/status.ts";
 export { compareQuantities, parseQuantity } from "./quantity.ts";
 export {
   hasSharding,

@@ -144,6 +144,21 @@ export function userSecretName(cluster: string, user: string): string {
   return `${cluster}-user-${user}`;
 }
 
+/** The `managedBy` of the users and roles of KVUsers. */
+export const KV_USER_MANAGER = "kvcluster-operator/kvuser";
+
+/**
+ * The name of a KVUser's user and role. Names in Kubernetes, in `spec.auth` and of hosts have no
+ * underscore, so it's unique, no policy lists it, and no host's certificate gets its role.
+ */
+export function kvUserName(key: { readonly namespace: string; readonly name: string }): string {
+  return `kvuser_${key.namespace}_${key.name}`;
+}
+
+export function kvUserSecretName(kvUser: string): string {
+  return `${kvUser}-kvuser`;
+}
+
 /** Names of all children of the KVCluster `name`. */
 export interface ChildNames {
   readonly statefulSet: string;

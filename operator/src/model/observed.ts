@@ -8,11 +8,12 @@ import type {
   BackupStatus,
   ClusterStatus,
   NodeStatus,
+  RoleInfo,
   ShardsResponse,
   UserInfo,
 } from "@kvcluster/protocol";
 import type { SavedStatus } from "./api/saved-status.ts";
-import type { KVCluster, KVRestore, RestoreStatus } from "./api/types.ts";
+import type { KVCluster, KVRestore, KVUser, RestoreStatus } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
 import type { Mutation } from "./desired/webhook-changes.ts";
 import type { KubeObject } from "./kube-object.ts";
@@ -255,6 +256,7 @@ export type NodeView =
       readonly backup?: BackupStatus;
       /** The response to `GET /v1/users`. Only the leader of shard 0 is queried for it. */
       readonly users?: readonly UserInfo[];
+      readonly roles?: readonly RoleInfo[];
       /** Why the node isn't ready, from `/readyz`. */
       readonly reasons: readonly string[];
       /** The response to `GET /v1/cluster`. Null if the node is blank or the request failed. */
@@ -341,11 +343,33 @@ export interface PasswordHash {
 }
 
 /** A user's Secret, without the password. */
-export interface ObservedPassword extends ObservedOwnership {
+export interface ObservedPassword {
   /** The `passwordGeneration` that the user's password was made for; 0 if it has no usable one. */
   readonly generation: number;
   /** The hash of the current password, and that of the previous one if it's kept. */
   readonly hashes: readonly PasswordHash[];
+  /** Whether the Secret still shows the previous password, until the store accepts the new one. */
+  readonly isStaged?: boolean;
+}
+
+/** The entries of a KVUser's Secret that lead to the store. Null is an absent entry. */
+export type ConnectionData = Readonly<Record<string, string | null>>;
+
+/** A KVUser's Secret: undefined if there is none, and "unknown" if it couldn't be read. */
+export type ObservedUserSecret =
+  | (ObservedPassword & { readonly connection: ConnectionData })
+  | "unmanaged"
+  | "unknown"
+  | undefined;
+
+/** The KVUsers that name one KVCluster, except those that are being deleted. */
+export interface ObservedKVUsers {
+  /** Oldest first. */
+  readonly valid: readonly KVUser[];
+  /** Those that are oversized, or need a newer operator. */
+  readonly unreadable: readonly { readonly namespace: string; readonly name: string }[];
+  /** The namespaces whose KVUsers the operator sees. Empty means all. */
+  readonly watched: readonly string[];
 }
 
 /** A CA that clients of a cluster trust. */
@@ -411,7 +435,9 @@ export interface Observed {
   readonly mutations: ReadonlyMap<string, Mutation>;
   readonly secrets: ReadonlyMap<string, ObservedSecret>;
   /** The existing password Secrets, by user. "unmanaged" if the operator doesn't own one. */
-  readonly passwords?: ReadonlyMap<string, ObservedPassword | "unmanaged">;
+  readonly passwords?: ReadonlyMap<string, (ObservedPassword & ObservedOwnership) | "unmanaged">;
+  /** The KVUsers, always from the cache. */
+  readonly kvUsers?: ObservedKVUsers;
   /**
    * Secrets and volume claims that have one of our names but not our label, as `KIND/NAME`. They're
    * in no other list. Claims are checked only on a fresh read.

@@ -6,6 +6,7 @@ export type {
   KubeErrorCode,
   KubePort,
   KubeView,
+  KVUsersPort,
   MembersPort,
   NodeAccess,
   Planner,

@@ -4,9 +4,13 @@ import type {
   KubeAction,
   KVCluster,
   KVClusterStatus,
+  KVUser,
+  KVUserAction,
   NodeView,
   Observed,
+  ObservedKVUsers,
   ObservedPod,
+  ObservedUserSecret,
   OperatorDefaults,
   Plan,
   StoreAction,
@@ -73,6 +77,15 @@ export interface KubePort {
   recordEvent(cluster: KVCluster, event: EventIntent): Promise<void>;
   /** The secret that signs the operator's tokens. Returns null if its Secret doesn't exist. */
   adminSecret(cluster: KVCluster): Promise<Uint8Array | null>;
+  readonly users: KVUsersPort;
+}
+
+/** The KVUsers and their Secrets. Errors are `KubeError`s. */
+export interface KVUsersPort {
+  list(cluster: ClusterKey, mode: ReadMode): Promise<ObservedKVUsers>;
+  /** Reads a KVUser's Secret. The result may lack others' changes of the last seconds. */
+  secret(user: KVUser): Promise<ObservedUserSecret>;
+  execute(action: KVUserAction): Promise<void>;
 }
 
 /** The interface through which a reconcile sends requests to the nodes of one store. */

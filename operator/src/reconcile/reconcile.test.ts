@@ -410,7 +410,10 @@ test("the operator doesn't remove a member if the KVCluster was deleted or recre
 test("the users are updated after the other actions, even if one of those fails", async () => {
   const ports = new Ports();
   ports.failing.set("store addMember", codeError("NO_LEADER"));
-  const { done } = await run(ports, always(addMember, { type: "updateUsers", changes: [] }));
+  const { done } = await run(
+    ports,
+    always(addMember, { type: "updateUsers", managedBy: "", changes: [] }),
+  );
   assert.deepEqual(done, ["update the users"]);
   assert.deepEqual(
     ports.calls.filter((call) => call.startsWith("store")),

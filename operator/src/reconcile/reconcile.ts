@@ -8,6 +8,7 @@
  * the store are planned on a fresh read, and so is a status that raises an alarm. At most one action
  * changes its members or shards in a pass. The status is written even if actions failed.
  */
+
 import {
   conditionOf,
   type KVCluster,
@@ -23,6 +24,7 @@ import { Attempts, ClusterLost, type Failure, isRejection } from "./failure.ts";
 import { isManagedBy, otherOperatorEvent } from "./operator-class.ts";
 import type { ClusterKey, KubeView, ReconcileOptions, StoreAccess } from "./ports.ts";
 import { StatusWriter } from "./status-writer.ts";
+import { UsersPass, type UsersResult } from "./users-pass.ts";
 
 /** The outcome of a reconcile, from which the controller schedules the next one. */
 export type ReconcileResult =
@@ -30,7 +32,7 @@ export type ReconcileResult =
    * There is nothing to reconcile: the KVCluster is deleted or terminating, or another operator
    * manages it.
    */
-  | { readonly type: "gone" }
+  | { readonly type: "gone"; readonly userFailures?: readonly Failure[] }
   | {
       readonly type: "reconciled";
       readonly cluster: KVCluster;
@@ -40,6 +42,8 @@ export type ReconcileResult =
       readonly done: readonly string[];
       /** The failures. If there are any, the pass is retried with backoff, not `requeueAfterMs`. */
       readonly failures: readonly Failure[];
+      /** The failures of KVUsers. They cause no backoff. */
+      readonly userFailures?: readonly Failure[];
       readonly requeueAfterMs: number;
       /** A fixed retry delay, used in place of backoff if the failures take a while to clear. */
       readonly retryAfterMs?: number;
@@ -53,7 +57,8 @@ export async function reconcile(
   const cluster = await options.kube.cluster(key);
   if (cluster === null || cluster.metadata.deletionTimestamp !== undefined) {
     options.members.forget(key);
-    return { type: "gone" };
+    const { failures } = await new UsersPass(options, key, null).run();
+    return { type: "gone", ...(failures.length > 0 && { userFailures: failures }) };
   }
   if (!isManagedBy(options.operatorClass, cluster)) {
     options.members.forget(key);
@@ -76,6 +81,7 @@ export class Pass {
   readonly #decision: Decision;
   readonly #writer: StatusWriter;
   readonly #runner: ActionRunner;
+  #access: StoreAccess | null = null;
 
   constructor(options: ReconcileOptions, cluster: KVCluster) {
     const { kube, members, clock, operatorClass } = options;
@@ -105,7 +111,13 @@ export class Pass {
       if (error instanceof ClusterLost) return { type: "gone" };
       throw error;
     }
-    return this.#result();
+    return this.#result(await this.#reconcileUsers());
+  }
+
+  async #reconcileUsers(): Promise<UsersResult> {
+    const [store, access] = [this.#decision.plan?.forUsers, this.#access];
+    if (store === undefined || access === null) return { done: [], failures: [] };
+    return await new UsersPass(this.#options, store.cluster.metadata, { ...store, access }).run();
   }
 
   async #work(): Promise<void> {
@@ -158,12 +170,13 @@ export class Pass {
       const nodes = await members.queryNodes(cluster, { ...known, secret });
       access = { ...known, secret, nodes };
     });
-    return failure === null ? access : null;
+    this.#access = failure === null ? access : null;
+    return this.#access;
   }
 
-  #result(): ReconcileResult {
+  #result(users: UsersResult): ReconcileResult {
     const { plan, cluster } = this.#decision;
-    const { done, hasChangedMuch } = this.#runner;
+    const hasChangedMuch = this.#runner.hasChangedMuch || users.done.length > 0;
     const { failures } = this.#attempts;
     const isHeldBack = failures.length > 0 && failures.every((one) => this.#isHarmless(one));
     const plannedMs = plan?.requeueAfterMs ?? REQUEUE_AFTER_CHANGE_MS;
@@ -171,8 +184,9 @@ export class Pass {
       type: "reconciled",
       cluster,
       status: this.#writer.status(),
-      done,
+      done: [...this.#runner.done, ...users.done],
       failures,
+      userFailures: users.failures,
       ...(isHeldBack ? { retryAfterMs: RETRY_REJECTION_MS } : {}),
       requeueAfterMs: hasChangedMuch ? Math.min(plannedMs, REQUEUE_AFTER_CHANGE_MS) : plannedMs,
     };

@@ -114,6 +114,11 @@ export class Ports implements KubePort, MembersPort {
   members: ReadonlySet<string> = new Set(["demo-0"]);
   result: StoreResult = { type: "done" };
   queried: readonly NodeView[] = [responded];
+  readonly users: KubePort["users"] = {
+    list: async () => ({ valid: [], unreadable: [], watched: [] }),
+    secret: async () => undefined,
+    execute: () => this.#call("update a KVUser"),
+  };
 
   async #call(name: string): Promise<void> {
     this.calls.push(name);

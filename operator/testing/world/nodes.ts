@@ -100,7 +100,8 @@ export class SimNodes {
     const phase = isBeingDeleted ? "draining" : "serving";
     const shards = isReady ? this.#world.reportShards(pod) : {};
     const isLeader = status.node.role === "leader";
-    const users = isLeader ? { users: [...this.#world.users.stored.values()] } : {};
+    const { stored: accounts, roles } = this.#world.users;
+    const users = isLeader ? { users: [...accounts.values()], roles: [...roles.values()] } : {};
     return { ...base, ...alarms, ...shards, ...users, stored, phase, isReady, status };
   }
 
@@ -161,7 +162,7 @@ export class SimNodes {
         break;
       case "updateUsers":
         assert.ok(store.leader !== null, "no leader");
-        for (const change of action.changes) this.#world.users.change(change);
+        for (const change of action.changes) this.#world.users.change(change, action.managedBy);
         break;
       case "updateAddresses":
         throw new Violation("no address is wrong");

@@ -4,6 +4,7 @@
  * the planner and of the whole operator share it. Time passes only in `tick`, and `execute` checks
  * the rules. A sharded store has one for each shard (`sharded-world.ts`).
  */
+
 import { createHash } from "node:crypto";
 import { at, listOf, textOf } from "../../src/kube/client/decode-json.ts";
 import { resources } from "../../src/kube/client/resources.ts";
@@ -34,6 +35,7 @@ import { SimCertificates } from "./certificates.ts";
 import { SimKubeError } from "./error.ts";
 import { admitEviction } from "./eviction.ts";
 import { SimKubernetes, type SimPod } from "./kubernetes.ts";
+import { SimKVUsers } from "./kv-users.ts";
 import { type ShardsReport, SimNodes } from "./nodes.ts";
 import { createRandom, type Random } from "./random.ts";
 import { SimRecovery } from "./recovery.ts";
@@ -91,6 +93,7 @@ export class World {
   nodes: SimNodes = new SimNodes(this);
   readonly recovery: SimRecovery = new SimRecovery(this);
   readonly users: SimUsers = new SimUsers();
+  readonly kvUsers: SimKVUsers = new SimKVUsers();
   readonly certificates: SimCertificates;
   /** Objects that the operator applied, by `KIND/NAME`. */
   readonly children: Map<string, KubeObject> = new Map();
@@ -435,7 +438,7 @@ export class World {
         this.certificates.renew(this.cluster, this.now);
         break;
       case "updatePassword":
-        this.users.updatePassword(this.cluster, action.user);
+        this.users.updatePassword(this.cluster, action.user, action.accepted);
         break;
       case "refreshAccess":
         this.#accessMarks.set(action.pod, action.mark);

@@ -315,7 +315,8 @@ test(
     await using operator = new Operator();
     await operator.form(1);
     const { admin } = operator.cluster.client();
-    const change = (...changes: UserChange[]) => operator.do({ type: "updateUsers", changes });
+    const change = (...changes: UserChange[]) =>
+      operator.do({ type: "updateUsers", managedBy: "kvcluster-operator", changes });
     const stored = async () => (await operator.queryNode("node-1")).users;
     const other = await admin.putUser("other", { roles: [] });
     const [old, fresh] = [(await generatePassword()).hash, (await generatePassword()).hash];

@@ -44,7 +44,7 @@ export function stableNames(): readonly string[] {
     setting: find("configuration.md", FIRST_COLUMN),
     metric: find("metrics.md", /^\| `(kvcluster_\w+)` \|/gm),
     alert: find("alerts.md", /^\| \[(KV\w+)\]/gm),
-    field: ["kvclusters", "kvrestores"].flatMap(specFields),
+    field: ["kvclusters", "kvrestores", "kvusers"].flatMap(specFields),
     "chart-value": find("chart-operator.md", FIRST_COLUMN),
   };
   return Object.entries(byKind).flatMap(([kind, names]) => {

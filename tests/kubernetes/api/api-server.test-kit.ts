@@ -48,7 +48,11 @@ export class ApiServer {
     const hadDefinition = (await kube.find(DEFINITION)) !== null;
     const apply = ["apply", "--server-side", "--force-conflicts", "--field-manager=kvcluster-crd"];
     await kube.kubectl([...apply, "-f", crdDirectory]);
-    for (const name of ["kvclusters.kvcluster.io", "kvrestores.kvcluster.io"]) {
+    for (const name of [
+      "kvclusters.kvcluster.io",
+      "kvrestores.kvcluster.io",
+      "kvusers.kvcluster.io",
+    ]) {
       await isEstablished(name, () => kube.get(`${DEFINITIONS}/${name}`));
     }
     await createNamespace(namespace);

@@ -26,7 +26,7 @@ const release = `trial-${process.pid}`;
 const account = `system:serviceaccount:${namespace}:${release}-kvcluster-operator`;
 const DEFINITION_NAME = "kvclusters.kvcluster.io";
 const definition = ["crd", DEFINITION_NAME];
-const definitions = [...definition, "kvrestores.kvcluster.io"];
+const definitions = [...definition, "kvrestores.kvcluster.io", "kvusers.kvcluster.io"];
 const store = ["kvcluster", "store", "-n", namespace];
 let hadDefinition = true;
 /** The annotations that name the CRD's Helm release. The tests take the CRD over temporarily. */

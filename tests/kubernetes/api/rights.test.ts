@@ -103,7 +103,11 @@ let granted: readonly Right[] = [];
 before(async () => {
   await reachKubernetes();
   await createNamespace(namespace);
-  for (const name of ["kvclusters.kvcluster.io", "kvrestores.kvcluster.io"]) {
+  for (const name of [
+    "kvclusters.kvcluster.io",
+    "kvrestores.kvcluster.io",
+    "kvusers.kvcluster.io",
+  ]) {
     await provide(readFileSync(join(root, `crds/${name}.yaml`), "utf8"), name);
   }
   const certificates = definitionOf("certificates", ["Certificate", "cert-manager.io"]);
@@ -369,6 +373,25 @@ test("the chart's permissions cover a recovery, and a KVRestore's target is immu
   await act({ type: "supersedeClaim", ...claim });
   await assert.rejects(act(write), { code: "conflict" });
   await assert.rejects(act({ type: "supersedeClaim", ...claim, uid: "x" }), { code: "conflict" });
+});
+
+test("the chart's permissions cover a KVUser, and its CRD rejects what could widen its access", async () => {
+  const apply = (spec: object, name = "app"): Promise<string> => {
+    const kind = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVUser", metadata: { name } };
+    const user = { ...kind, spec: { cluster: { name: key.name }, ...spec } };
+    return kubectl(["apply", "-n", namespace, "-f", "-"], JSON.stringify(user));
+  };
+  await apply({ grants: [{ prefix: "", verbs: ["read"] }] });
+  await assert.rejects(apply({ cluster: { name: "other" } }), /immutable/);
+  await assert.rejects(apply({ grants: [{ prefix: "", verbs: ["admin"] }] }), /Unsupported/);
+  await assert.rejects(apply({ grants: [{ prefix: "é", verbs: ["read"] }] }), /must be ASCII/);
+  await assert.rejects(apply({ keyNamespace: "a" }), /end with a slash/);
+  await assert.rejects(apply({ quota: {} }), /at least one/);
+  await assert.rejects(apply({}, "a".repeat(64)), /at most 63/);
+  const [user = assert.fail("it isn't listed")] = (await port.users.list(key, "fresh")).valid;
+  await port.users.execute({ type: "updateSecret", user, accepted: [], connection: {} });
+  await port.users.execute({ type: "writeStatus", user, status: { observedGeneration: 1 } });
+  assert.partialDeepStrictEqual(await port.users.secret(user), { generation: 1 });
 });
 
 test("the chart's permissions cover a shard's lifecycle, including reverting an edit", {

@@ -100,7 +100,15 @@ const volume = ["podTemplate", "volumes", 0] as const;
 
 const prefixes = ["sharding", "prefixes"] as const;
 
+const allowed = ["auth", "userNamespaces"] as const;
+const red = { name: "red", prefix: "red/" };
+
 const cases: readonly Case[] = [
+  ...labelNameCases([...allowed, 0, "name"]),
+  [[...allowed, 0, "prefix"], "red", "must be ASCII without spaces"],
+  [allowed, [red, { name: "blue", prefix: "red/" }], "no prefix may begin"],
+  [allowed, [red, { name: "blue", prefix: "red/blue/" }], "no prefix may begin"],
+  [allowed, [red, { name: "blue", prefix: "blue/", usersMax: 200 }], "lower usersMax"],
   [prefixes, ["users"], "must end with '/'", [...prefixes, 0]],
   ...nameCases([...backup, "persistentVolumeClaim", "claimName"]),
   [[...backup, "persistentVolumeClaim", "path"], "/a", "must be a path within the volume"],

@@ -78,6 +78,7 @@ export const fullSpec: JsonObject = {
         },
       },
     ],
+    userNamespaces: [{ name: "shop", prefix: "shop/", usersMax: 4 }],
     releasedNamespaces: ["former/"],
     quotas: [{ prefix: "app/", keys: 100_000, bytes: 1_073_741_824 }],
   },

@@ -1,7 +1,7 @@
 /** The Secret of a user on a real API server, from its creation to the user's removal. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hashPassword } from "@kvcluster/client/password";
+import { hashPassword, passwordId } from "@kvcluster/client/password";
 import { KubeConnection, loadKubeConfig, systemClock } from "../../../operator/src/kube/index.ts";
 import { readPasswords, updatePassword } from "../../../operator/src/kube/secrets/user-secrets.ts";
 import { decodeKVCluster, type JsonObject } from "../../../operator/src/model/index.ts";
@@ -10,7 +10,7 @@ import { atApiServer } from "./api-server.test-kit.ts";
 const server = atApiServer("users");
 
 /** Updates a user's Secret and returns its contents. A null `user` means a removed user. */
-async function update(name: string, user: JsonObject | null) {
+async function update(name: string, user: JsonObject | null, accepted: string[] = []) {
   const config = loadKubeConfig(process.env);
   const connection = new KubeConnection({ config, clock: systemClock, random: () => 0.5 });
   const users = user === null ? [] : [{ name, ...user }];
@@ -19,7 +19,7 @@ async function update(name: string, user: JsonObject | null) {
   const metadata = { ...Object(response.object["metadata"]), resourceVersion: "1" };
   const decoded = decodeKVCluster({ ...response.object, metadata });
   assert.ok(decoded.type === "cluster", JSON.stringify(decoded));
-  await updatePassword(connection, decoded.cluster, name);
+  await updatePassword(connection, decoded.cluster, { user: name, accepted });
   const live = (await readPasswords(connection, decoded.cluster)).get(name);
   const { data } = JSON.parse(await server().kube.text(pathOf(name)));
   return {
@@ -37,7 +37,9 @@ test("a user's password is generated once, can be rotated, and is new after re-a
   const salt = Buffer.from(first.hashes[0]?.split("$")[3] ?? "", "base64");
   assert.deepEqual(first.hashes, [await hashPassword(first.password, salt)]);
   assert.deepEqual(await update("app", {}), first);
-  const second = await update("app", { passwordGeneration: 2 });
+  const staged = await update("app", { passwordGeneration: 2 });
+  assert.equal(staged.password, first.password);
+  const second = await update("app", { passwordGeneration: 2 }, staged.hashes.map(passwordId));
   assert.notEqual(second.password, first.password);
   assert.deepEqual(second.hashes.slice(1), first.hashes);
   await update("app", { passwordGeneration: 2, keepPreviousPassword: false });

@@ -156,11 +156,21 @@ export class OperatorProcess {
 
   #kube(): KubePort {
     const world = this.#world;
+    const users = world.kvUsers.port();
     return {
+      users: {
+        list: (key, mode) => users.list(key, mode),
+        secret: (user) => users.secret(user),
+        execute: async (action) => {
+          await this.#write(`${action.type} of a KVUser`, () => undefined);
+          await users.execute(action);
+        },
+      },
       cluster: async (_key, mode = "cached") =>
         mode === "fresh" ? world.findCluster() : this.#cached("clusters").cluster,
       observe: async (cluster, mode = "cached") => ({
         cluster,
+        kvUsers: await users.list(cluster.metadata, "cached"),
         ...this.#observe(mode),
         ...this.#observeRelatives(cluster, mode),
       }),

@@ -12,6 +12,7 @@ import { Caches } from "./caches.ts";
 const PLURALS = {
   kvclusters: "/apis/kvcluster.io/v1alpha1",
   kvrestores: "/apis/kvcluster.io/v1alpha1",
+  kvusers: "/apis/kvcluster.io/v1alpha1",
   pods: "/api/v1",
   persistentvolumeclaims: "/api/v1",
   statefulsets: "/apis/apps/v1",
@@ -141,9 +142,9 @@ test("children are selected by their managed-by label, pods and claims by their 
       return [plural, list.query("labelSelector")];
     }),
   );
-  const { kvclusters, kvrestores, pods, persistentvolumeclaims, ...children } =
+  const { kvclusters, kvrestores, kvusers, pods, persistentvolumeclaims, ...children } =
     Object.fromEntries(selectors);
-  assert.deepEqual([kvclusters, kvrestores], [null, null]);
+  assert.deepEqual([kvclusters, kvrestores, kvusers], [null, null, null]);
   const ofPods = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
   assert.deepEqual([pods, persistentvolumeclaims], [ofPods, ofPods]);
   for (const selector of Object.values(children)) {

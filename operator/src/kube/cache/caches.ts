@@ -2,6 +2,7 @@
  * The watch caches, and the mapping from a changed object to its KVCluster. Nothing may be
  * reconciled before `hasSynced`. `isFresh` is for the readiness probe.
  */
+
 import {
   type Capabilities,
   CLUSTER_LABEL,
@@ -16,6 +17,7 @@ import type { KubeError } from "../client/kube-error.ts";
 import { requireWhole } from "../client/oversized.ts";
 import { type Resource, resources } from "../client/resources.ts";
 import { type KubeClock, pause } from "../clock.ts";
+import { clusterOfUser } from "../observe/kv-users.ts";
 import { MonitoringKinds } from "./monitoring-kinds.ts";
 import { isMoreThanStatus } from "./object-store.ts";
 import type { ReflectorHooks } from "./reflector.ts";
@@ -53,6 +55,7 @@ export class Caches {
   readonly #options: CachesOptions;
   readonly #clusters: ResourceCache;
   readonly #restores: ResourceCache;
+  readonly #users: ResourceCache;
   readonly #pods: ResourceCache;
   readonly #claims: ResourceCache;
   readonly #children: readonly ResourceCache[];
@@ -89,6 +92,12 @@ export class Caches {
       },
       ...(hooks === undefined ? {} : { hooks }),
     });
+    this.#users = new ResourceCache({
+      ...{ connection, clock, random, namespaces: watchNamespaces },
+      resource: resources.kvUser,
+      onChange: (user) => onChange(clusterOfUser(user)),
+      ...(hooks === undefined ? {} : { hooks }),
+    });
     this.#pods = this.#create(resources.pod, POD_SELECTOR, toOwner);
     this.#claims = this.#create(resources.claim, POD_SELECTOR, toOwner);
     this.#children = CHILDREN.map((kind) => this.#create(kind, MANAGED, toOwner));
@@ -116,7 +125,8 @@ export class Caches {
   }
 
   get #required(): readonly ResourceCache[] {
-    return [this.#clusters, this.#restores, this.#pods, this.#claims, ...this.#children];
+    const own = [this.#clusters, this.#restores, this.#users];
+    return [...own, this.#pods, this.#claims, ...this.#children];
   }
 
   /** Runs the watches until `signal` aborts. On a bug, it stops them all and rejects. */
@@ -143,6 +153,16 @@ export class Caches {
     for (const { metadata } of this.#clusters.all()) {
       this.#options.onChange({ namespace: metadata.namespace, name: metadata.name });
     }
+    for (const user of this.users()) this.#options.onChange(clusterOfUser(user));
+  }
+
+  get watchNamespaces(): readonly string[] {
+    return this.#options.watchNamespaces;
+  }
+
+  /** Returns the KVUsers of all clusters. */
+  users(): readonly LiveObject[] {
+    return this.#users.all();
   }
 
   cluster(key: ClusterKey): LiveObject | null {

@@ -21,6 +21,7 @@ const CERT_MANAGER_GROUP_VERSION = "cert-manager.io/v1";
 export type ResourceName =
   | "kvCluster"
   | "kvRestore"
+  | "kvUser"
   | "statefulSet"
   | "pod"
   | "resourceQuota"
@@ -41,6 +42,7 @@ export type ResourceName =
 export const resources: Readonly<Record<ResourceName, Resource>> = {
   kvCluster: resource(`${API_GROUP}/${API_VERSION}`, "KVCluster", "kvclusters"),
   kvRestore: resource(`${API_GROUP}/${API_VERSION}`, "KVRestore", "kvrestores"),
+  kvUser: resource(`${API_GROUP}/${API_VERSION}`, "KVUser", "kvusers"),
   statefulSet: resource("apps/v1", "StatefulSet", "statefulsets"),
   pod: resource("v1", "Pod", "pods"),
   resourceQuota: resource("v1", "ResourceQuota", "resourcequotas"),

@@ -1,4 +1,5 @@
 /** Observes all Kubernetes objects of one KVCluster, from the caches or with fresh reads. */
+
 import {
   CLUSTER_LABEL,
   childNames,
@@ -41,6 +42,7 @@ import type { TokenIssuer } from "../secrets/token-issuer.ts";
 import { readPasswords } from "../secrets/user-secrets.ts";
 import { readCertManager } from "./certificate-resource.ts";
 import { observeClaim } from "./claim.ts";
+import { observeKVUsers } from "./kv-users.ts";
 import { observePod } from "./pod.ts";
 import { readRejections } from "./rejected-pods.ts";
 import { tryReplacement } from "./replacement-pod.ts";
@@ -103,6 +105,7 @@ export async function observeCluster(
     mutations: parts.mutations.of(cluster.metadata),
     secrets,
     passwords: await readPasswords(connection, cluster),
+    kvUsers: observeKVUsers(cluster.metadata, parts.caches.users(), parts.caches.watchNamespaces),
     unmanaged: new Set([...unmanaged, ...others.unmanaged, ...unmanagedClaims]),
     configMaps,
     statefulSet,

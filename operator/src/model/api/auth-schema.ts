@@ -7,7 +7,7 @@ import { checked, flag, list, objectName, oneOf, text, whole } from "./fields.ts
 /** Issuer names that are reserved for the token keys that the operator configures itself. */
 const reservedNames = ["admin", "kubernetes", ADMIN_ISSUER];
 
-const nameRule = {
+export const nameRule = {
   rule: "!format.dns1123Label().validate(self).hasValue()",
   message:
     "must be lower-case letters, digits and '-', beginning and ending with a letter or digit",
@@ -165,23 +165,24 @@ function amount(description: string) {
   return Type.Integer({ description, minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 }
 
+export const quotaFields = {
+  keys: Type.Optional(amount("Maximum number of keys.")),
+  bytes: Type.Optional(
+    amount("Bytes of keys and their encrypted values, which are about 60 bytes longer."),
+  ),
+};
+
+export const quotaRule = {
+  rule: "has(self.keys) || has(self.bytes)",
+  message: "give at least one of keys and bytes",
+};
+
+/** Maximum number of quotas in a node's policies file. */
+export const QUOTAS_MAX = 64;
+
 const quota = Type.Object(
-  {
-    prefix: text("Key prefix. Empty matches every key.", { min: 0, max: 4096 }),
-    keys: Type.Optional(amount("Maximum number of keys.")),
-    bytes: Type.Optional(
-      amount("Bytes of keys and their encrypted values, which are about 60 bytes longer."),
-    ),
-  },
-  {
-    description: "Storage quota for a prefix, shared by all clients.",
-    ...checked([
-      {
-        rule: "has(self.keys) || has(self.bytes)",
-        message: "give at least one of keys and bytes",
-      },
-    ]),
-  },
+  { prefix: text("Key prefix. Empty matches every key.", { min: 0, max: 4096 }), ...quotaFields },
+  { description: "Storage quota for a prefix, shared by all clients.", ...checked([quotaRule]) },
 );
 
 const clientLimits = Type.Object(
@@ -201,33 +202,65 @@ const clientLimits = Type.Object(
 
 const userName = text("Name of a user.", { max: 63, rules: [nameRule] });
 
+/** With only ASCII, the limit in characters is also the nodes' limit in bytes. */
+const namespaceRule = {
+  rule: "self.matches('^[!-~]*/$')",
+  message: "must be ASCII without spaces, and end with a slash",
+};
+
+/** Returns the schema of the store's or the KVUser's half of a KVUser's key namespace. */
+export function namespaceHalf(description: string) {
+  return text(description, { max: NAMESPACE_BYTES_MAX / 2, rules: [namespaceRule] });
+}
+
 function keyNamespace(who: string) {
   const description =
     `A key prefix that ${who} as the whole store, such as \`/tenants/shop/\`. ` +
     "Grants are relative to it. It isn't a Kubernetes namespace.";
-  // With only ASCII, the limit in characters is also the nodes' limit in bytes.
-  const rule = {
-    rule: "self.matches('^[!-~]*/$')",
-    message: "must be ASCII without spaces, and end with a slash",
-  };
-  return Type.Optional(text(description, { max: NAMESPACE_BYTES_MAX, rules: [rule] }));
+  return Type.Optional(text(description, { max: NAMESPACE_BYTES_MAX, rules: [namespaceRule] }));
 }
 
+export const passwordFields = {
+  passwordGeneration: whole("Raise it to generate a new password. Lowering it has no effect.", {
+    min: 1,
+    max: 1_000_000_000,
+    default: 1,
+  }),
+  keepPreviousPassword: flag(
+    "Also accept the password before the current one. Set it to false to end a rotation.",
+    true,
+  ),
+};
+
 const user = Type.Object(
-  {
-    name: userName,
-    passwordGeneration: whole("Raise it to generate a new password. Lowering it has no effect.", {
-      min: 1,
-      max: 1_000_000_000,
-      default: 1,
-    }),
-    keepPreviousPassword: flag(
-      "Also accept the password before the current one. Set it to false to end a rotation.",
-      true,
-    ),
-    namespace: keyNamespace("the user sees"),
-  },
+  { name: userName, ...passwordFields, namespace: keyNamespace("the user sees") },
   { description: "A user who logs in with a password. Policies grant it permissions." },
+);
+
+/** So many of the largest KVUsers take three quarters of a store's 512 KiB for users and roles. */
+const KV_USERS_MAX = 200;
+
+const userNamespaces = list(
+  Type.Object({
+    name: text("Name of a Kubernetes namespace.", { max: 63, rules: [nameRule] }),
+    prefix: namespaceHalf("The key prefix that confines its KVUsers."),
+    usersMax: whole("Maximum number of its KVUsers.", { min: 1, max: KV_USERS_MAX, default: 8 }),
+  }),
+  {
+    description: "The namespaces whose KVUsers get access. The store's own must be listed, too.",
+    max: 64,
+    unique: "name",
+    rules: [
+      {
+        rule: "self.all(a, self.exists_one(b, a.prefix.startsWith(b.prefix)))",
+        message: "no prefix may begin with another one",
+      },
+      {
+        rule: `self.map(a, a.usersMax).sum() <= ${KV_USERS_MAX}`,
+        message: `lower usersMax: its sum must be at most ${KV_USERS_MAX}`,
+      },
+    ],
+  },
 );
 
 const policy = Type.Object(
@@ -302,6 +335,7 @@ export const authSchema = Type.Object(
       default: [],
       unique: "name",
     }),
+    userNamespaces: Type.Optional(userNamespaces),
     policies: list(policy, {
       description: "Who may do what. Without policies, only administrators' tokens work.",
       max: 64,
@@ -319,7 +353,7 @@ export const authSchema = Type.Object(
     quotas: list(quota, {
       description:
         "How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.",
-      max: 64,
+      max: QUOTAS_MAX,
       default: [],
       unique: "prefix",
     }),

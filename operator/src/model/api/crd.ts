@@ -1,12 +1,14 @@
 /**
- * The CustomResourceDefinitions of KVCluster and KVRestore, and the check that the installed ones
+ * The CRDs of KVCluster, KVRestore and KVUser, and the check that the installed ones
  * are recent enough. Each release that changes a schema raises SCHEMA_VERSION. A newer CRD is fine,
  * because fields are only added within an API version.
  */
+
 import { API_GROUP, API_VERSION } from "../names.ts";
 import { type JsonObject, objectIn } from "./json.ts";
 import { restoreStructure } from "./restore-schema.ts";
 import { rootStructure } from "./schema.ts";
+import { userStructure } from "./user-schema.ts";
 
 /** The CRD's annotation with its schema version. */
 export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
@@ -135,6 +137,20 @@ export const kvRestoreCrd: JsonObject = buildCrd({
     { name: "Phase", type: "string", jsonPath: ".status.phase" },
     { name: "Reason", type: "string", jsonPath: '.status.conditions[?(@.type=="Ready")].reason' },
     { name: "Source", type: "string", jsonPath: ".status.source" },
+  ],
+  subresources: {},
+});
+
+/** The CustomResourceDefinition of KVUser, as JSON. */
+export const kvUserCrd: JsonObject = buildCrd({
+  names: { kind: "KVUser", listKind: "KVUserList", plural: "kvusers", singular: "kvuser" },
+  structure: userStructure,
+  columns: [
+    { name: "Cluster", type: "string", jsonPath: ".spec.cluster.name" },
+    { name: "Ready", type: "string", jsonPath: '.status.conditions[?(@.type=="Ready")].status' },
+    { name: "Reason", type: "string", jsonPath: '.status.conditions[?(@.type=="Ready")].reason' },
+    { name: "Prefix", type: "string", jsonPath: ".status.prefix" },
+    { name: "Secret", type: "string", jsonPath: ".status.secretName" },
   ],
   subresources: {},
 });

@@ -2,13 +2,15 @@
  * Decodes the API server's JSON to a KVCluster. Fills in the defaults that an object stored under
  * an older CRD lacks, and converts numeric quantities to strings.
  */
+
 import { Value } from "typebox/value";
 import { fillDefaults } from "./defaults.ts";
 import { isJsonObject, type Json, type JsonObject, objectIn } from "./json.ts";
 import { kvRestoreSchema } from "./restore-schema.ts";
 import { kvClusterSchema, rootStructure } from "./schema.ts";
 import { conditionTypes, memberHealths, memberRoles } from "./status-schema.ts";
-import type { KVCluster, KVRestore } from "./types.ts";
+import type { KVCluster, KVRestore, KVUser } from "./types.ts";
+import { kvUserSchema } from "./user-schema.ts";
 
 export type Decoded =
   | { readonly type: "cluster"; readonly cluster: KVCluster }
@@ -78,4 +80,8 @@ function isKVCluster(value: unknown): value is KVCluster {
 /** Reports whether a value is a valid KVRestore. One that needs a newer operator isn't. */
 export function isKVRestore(value: unknown): value is KVRestore {
   return Value.Check(kvRestoreSchema, value);
+}
+
+export function isKVUser(value: unknown): value is KVUser {
+  return Value.Check(kvUserSchema, value);
 }

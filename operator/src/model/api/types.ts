@@ -2,9 +2,11 @@
  * Types of the `KVCluster` resource (`kvcluster.io/v1alpha1`) as the API server returns it, with
  * the schema's defaults filled in.
  */
+
 import type { DocumentOf } from "@kvcluster/protocol";
 import type { kvRestoreSchema } from "./restore-schema.ts";
 import type { kvClusterSchema } from "./schema.ts";
+import type { kvUserSchema } from "./user-schema.ts";
 
 /** A KVCluster with all defaults filled in. docs/reference/kvcluster.md lists its fields. */
 export type KVCluster = DocumentOf<typeof kvClusterSchema>;
@@ -13,6 +15,7 @@ export type KVClusterSpec = KVCluster["spec"];
 export type Retention = KVClusterSpec["storage"]["retention"]["whenDeleted"];
 export type IssuerSpec = KVClusterSpec["auth"]["issuers"][number];
 export type UserSpec = KVClusterSpec["auth"]["users"][number];
+export type PasswordSpec = Pick<UserSpec, "passwordGeneration" | "keepPreviousPassword">;
 export type PolicySpec = KVClusterSpec["auth"]["policies"][number];
 export type SettingsSpec = NonNullable<KVClusterSpec["settings"]>;
 /** An embedded Kubernetes type, such as a volume mount, in a list keyed by name. */
@@ -40,3 +43,7 @@ export type TlsMode = TlsStatus["mode"];
 export type KVRestore = DocumentOf<typeof kvRestoreSchema>;
 export type KVRestoreStatus = NonNullable<KVRestore["status"]>;
 export type VolumeReport = NonNullable<KVRestoreStatus["volumes"]>[number];
+
+/** An application's request for access to a store. */
+export type KVUser = DocumentOf<typeof kvUserSchema>;
+export type KVUserStatus = NonNullable<KVUser["status"]>;

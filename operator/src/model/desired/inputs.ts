@@ -1,4 +1,5 @@
 /** Everything that a KVCluster's child objects depend on. The operator's version is excluded. */
+import type { Quota } from "@kvcluster/protocol";
 import type { KVCluster } from "../api/types.ts";
 import type { Capabilities, IssuerView, OperatorDefaults } from "../observed.ts";
 
@@ -26,6 +27,8 @@ export interface DesiredInputs {
   readonly caCerts?: string;
   /** The time of the last `kubectl rollout restart`, which the pod template has to keep. */
   readonly restartedAt?: string | undefined;
+  /** The quotas, including those of KVUsers. Omitted: those of the spec. */
+  readonly quotas?: readonly Quota[];
   readonly defaults: OperatorDefaults;
   readonly capabilities: Capabilities;
 }

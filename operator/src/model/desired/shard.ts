@@ -23,12 +23,13 @@ function complete({ metadata }: KVCluster, spec: unknown): KVClusterSpec | null 
 export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVClusterSpec {
   const { sharding: _h, service: _s, monitoring, networkPolicy: _n, ...own } = parent.spec;
   const { rotateEvery: _r, deleteOldKeysAfter: _d, ...encryption } = own.encryption;
+  const { userNamespaces: _u, ...auth } = own.auth;
   const operatorClass = own.operatorClass ?? parent.status?.operatorClass;
   const spec = complete(parent, {
     ...own,
     ...identity,
     ...(operatorClass === undefined ? {} : { operatorClass }),
-    auth: { ...own.auth, policies: [], users: [], quotas: [] },
+    auth: { ...auth, policies: [], users: [], quotas: [] },
     encryption,
     ...(monitoring.tracing && { monitoring: { tracing: monitoring.tracing } }),
     paused: false,

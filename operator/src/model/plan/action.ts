@@ -1,8 +1,21 @@
 /** The actions that the operator can plan. Each is idempotent, so it's safe to repeat. */
-import type { ShardAddress, ShardingRequest, UserRequest } from "@kvcluster/protocol";
-import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
+import type {
+  Permission,
+  RoleInfo,
+  ShardAddress,
+  ShardingRequest,
+  UserInfo,
+  UserRequest,
+} from "@kvcluster/protocol";
+import type {
+  KVCluster,
+  KVClusterStatus,
+  KVRestoreStatus,
+  KVUser,
+  KVUserStatus,
+} from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
-import type { RecoveredIds } from "../observed.ts";
+import type { ConnectionData, RecoveredIds } from "../observed.ts";
 
 /** Server-side applies a complete object. Planned only if the live object differs. */
 export interface ApplyAction {
@@ -26,6 +39,9 @@ export interface CreateSecretAction {
   readonly isOwned: boolean;
 }
 
+/** The IDs of the passwords that the store accepts for a user. */
+export type AcceptedIds = readonly string[];
+
 /** An action on a Kubernetes object. Deletions have the observed uid as a precondition. */
 export type KubeAction =
   | ApplyAction
@@ -33,7 +49,7 @@ export type KubeAction =
   /** Issues the certificates that are missing or due for renewal when the action runs. */
   | { readonly type: "renewCertificates"; readonly why: string }
   /** Creates or updates the Secret with a user's password, so that it matches the spec. */
-  | { readonly type: "updatePassword"; readonly user: string }
+  | { readonly type: "updatePassword"; readonly user: string; readonly accepted: AcceptedIds }
   /** Changes an annotation on a pod, so that the kubelet refreshes its mounted policies file. */
   | { readonly type: "refreshAccess"; readonly pod: string; readonly mark: string }
   /** Promotes a standby, by annotating its pod with the restore plan that it should finish. */
@@ -121,13 +137,24 @@ export type KubeAction =
       readonly why: string;
     };
 
-/** A change to one of the operator's users. An update keeps the roles that the user has. */
+/** An action in a KVUser's namespace. */
+export type KVUserAction =
+  | {
+      readonly type: "updateSecret";
+      readonly user: KVUser;
+      readonly accepted: AcceptedIds;
+      readonly connection: ConnectionData;
+    }
+  | { readonly type: "writeStatus"; readonly user: KVUser; readonly status: KVUserStatus };
+
+/** A change to one of the operator's users or roles. An update without `roles` keeps them. */
 export type UserChange =
-  | { readonly type: "delete"; readonly name: string }
+  | { readonly type: "delete" | "deleteRole"; readonly name: string }
+  | { readonly type: "putRole"; readonly name: string; readonly permissions: readonly Permission[] }
   | {
       readonly type: "create" | "update";
       readonly name: string;
-      readonly user: Pick<UserRequest, "passwords" | "namespace">;
+      readonly user: Partial<Pick<UserRequest, "passwords" | "namespace" | "roles">>;
     };
 
 /**
@@ -136,6 +163,8 @@ export type UserChange =
  */
 export interface UsersAction {
   readonly type: "updateUsers";
+  /** Marks what the action creates. It changes nothing that has another mark. */
+  readonly managedBy: string;
   readonly changes: readonly UserChange[];
 }
 
@@ -184,6 +213,18 @@ export interface EventIntent {
   readonly note: string;
 }
 
+/** What the plan of the KVUsers needs to know about their store. */
+export interface StoreForUsers {
+  readonly cluster: KVCluster;
+  readonly isPaused: boolean;
+  readonly connection: ConnectionData;
+  /** What the leader reported. Null if it's unknown, or must not be changed now. */
+  readonly stored: {
+    readonly users: readonly UserInfo[];
+    readonly roles: readonly RoleInfo[];
+  } | null;
+}
+
 /** The result of `plan`: what to execute, record and write. */
 export interface Plan {
   /** Executed in order until one fails. KubeActions come first, then StoreActions. */
@@ -196,4 +237,5 @@ export interface Plan {
   readonly status: KVClusterStatus;
   /** Delay until the next pass, unless a watch triggers one earlier. */
   readonly requeueAfterMs: number;
+  readonly forUsers?: StoreForUsers;
 }

@@ -26,6 +26,7 @@ import { areMembersSettled } from "./status/reasons.ts";
 import type { StatusSources } from "./status/status.ts";
 import { statusOf } from "./status/status.ts";
 import { runSteps } from "./steps/steps.ts";
+import { storeForUsers } from "./users/kv-users.ts";
 
 /**
  * Decides the next actions and the status of one KVCluster. Pure: the same input gives the same
@@ -85,6 +86,7 @@ export function createPlanner(
       statusEvents,
       status,
       requeueAfterMs: requeueOf(actions, status),
+      forUsers: storeForUsers(observed, facts),
     };
   };
 }

@@ -61,7 +61,7 @@ export function policyErrors({ spec }: KVCluster): readonly string[] {
 }
 
 type Match = Policy["match"];
-type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer">;
+type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer" | "quotas">;
 
 /** Escapes a name's trailing asterisk, which a policy would otherwise treat as a wildcard. */
 function literal(name: string): string {
@@ -120,11 +120,11 @@ function confinementOf({ name, namespace }: UserSpec): Policy[] {
 }
 
 /** Policies for service accounts are left out while the API server's issuer is unknown. */
-export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
+export function policyFile({ cluster, issuer, quotas: all }: PolicyInputs): PolicyFile {
   const { metadata, spec } = cluster;
   const issuers = issuer.type === "known" ? issuer.issuers : [];
   const own = issuers.length > 1 ? issuers : (issuers[0] ?? null);
-  const quotas = spec.auth.quotas.filter(hasUsablePrefix);
+  const quotas = (all ?? spec.auth.quotas).filter(hasUsablePrefix);
   const releasedNamespaces = spec.auth.releasedNamespaces?.filter(
     (one) => !findNamespaceProblem(one),
   );

@@ -34,6 +34,7 @@ import { findKeptKeys, keyRotationErrors, planKeyRotation } from "../secrets/key
 import { planSecrets, secretErrors } from "../secrets/secrets.ts";
 import { planAccessRefresh, planPasswords, userErrors } from "../secrets/users.ts";
 import type { Problem } from "../status/condition.ts";
+import { allQuotas, unwatchedErrors } from "../users/admission.ts";
 import { nameConflicts } from "./name-conflicts.ts";
 import { configMapErrors } from "./named-config-maps.ts";
 import { mutatedClaims, planOwnership, planSavedStatus } from "./ownership.ts";
@@ -88,7 +89,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const replicas = isTooHigh ? Math.max(allowed, live) : allowed;
   const caCerts = caCertsToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
-  const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
+  const quotas = allQuotas(observed);
+  const inputs = { ...known, ...wants, replicas, quotas, restartedAt: restartedAtOf(observed) };
   // Hold back the StatefulSet until the backup is restored to the first node's volume. A
   // hibernation still stops the pods that an earlier KVCluster has left.
   const isRestoring = wants.restore !== null || isRestoreUnrecorded(observed);
@@ -118,6 +120,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...configMapErrors(observed),
       ...issuerErrors(observed),
       ...userErrors(observed),
+      ...unwatchedErrors(observed),
       ...policyErrors(cluster),
       ...mountErrors(cluster),
       ...patchErrors(cluster),

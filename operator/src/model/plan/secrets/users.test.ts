@@ -15,7 +15,7 @@ import {
   userErrors,
 } from "./users.ts";
 
-const update = [{ type: "updatePassword", user: "app" }];
+const update = [{ type: "updatePassword", user: "app", accepted: [] }];
 const withApp = inputsWith({ auth: { users: [{ name: "app" }] } });
 const policy = { name: "p", users: ["app"], grants: [{ prefix: "a/", verbs: ["read"] }] };
 const hashes = ["new", "old"].map((hash) => ({ hash, id: `id of ${hash}` }));
