@@ -26,6 +26,7 @@ import {
   SAMPLE_NAME,
   uninstall,
 } from "./steps/install.test-kit.ts";
+import { checkKVUser } from "./steps/kv-user.test-kit.ts";
 import { createInOneZone, PLATFORM_CHECKS } from "./steps/platform.test-kit.ts";
 import { checkAlerts, checkScraped } from "./steps/scrape.test-kit.ts";
 
@@ -81,6 +82,10 @@ step("access: pods authenticate with their service-account tokens", async (t) =>
     await t.test(name, () => check({ stage: stage(), store, app }));
   }
 });
+
+step("KVUser: an application in another namespace writes a key", () =>
+  checkKVUser({ stage: stage(), store, app }),
+);
 
 if (isLong) {
   step("login: a user logs in with its Secret, and not a minute after its removal", () =>
