@@ -240,6 +240,8 @@ const cases: readonly Case[] = [
     "electionTimeoutMs must be at least 5 times heartbeatIntervalMs",
   ],
   [["raft"], { heartbeatIntervalMs: 141 }, "electionTimeoutMs must be at least 5 times"],
+  [["monitoring", "tracing", "endpoint"], "collector", "must be an http:// or https:// URL"],
+  [["settings", "cors", "origins", 0], "https://shop.example/a", "must be an origin"],
   ...labelCases(["podTemplate", "labels"]),
   ...annotationCases(["podTemplate", "annotations"]),
   [["podTemplate", "env"], [{ name: "KVCLUSTER_NAME" }], "choose another name: KVCL", variable],
