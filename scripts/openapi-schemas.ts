@@ -40,7 +40,10 @@ const CONSTANTS: Readonly<Record<string, string>> = {
 export const capitalize = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
 const pathOf = (title: string): string => `#/components/schemas/${title}`;
 
-export function mapValues<A, B>(record: Readonly<Record<string, A>>, map: (value: A) => B) {
+export function mapValues<A, B>(
+  record: Readonly<Record<string, A>>,
+  map: (value: A) => B,
+): Record<string, B> {
   return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value)]));
 }
 

@@ -51,7 +51,6 @@ export function startWatch(open: (control: WatchControl) => Changes, timeoutMs: 
   };
   return {
     ...changes,
-    // biome-ignore lint/suspicious/noThenProperty: callers await a watch's creation.
     then: (resolve, reject) =>
       unlessAborted(created, AbortSignal.timeout(Math.ceil(timeoutMs)), giveUp)
         .then(() => changes)
