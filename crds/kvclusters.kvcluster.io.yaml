@@ -2004,6 +2004,7 @@ spec:
                     cors:
                       type: object
                       description: Access from browsers (Cross-Origin Resource Sharing).
+                      nullable: true
                       properties:
                         origins:
                           type: array

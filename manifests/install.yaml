@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 431c535e00bbe2990304f146dba5c0e0
+# chart 637b09327a233fb4d9945b8d11d3a08f
 ---
 apiVersion: v1
 kind: Namespace
@@ -2397,6 +2397,7 @@ spec:
                     cors:
                       type: object
                       description: Access from browsers (Cross-Origin Resource Sharing).
+                      nullable: true
                       properties:
                         origins:
                           type: array

@@ -27,7 +27,7 @@ function parseFormat(text: string | undefined): OutputFormat | null {
 export async function createClient(options: KVStoreClientOptions): Promise<KVStoreClient> {
   const { KVStoreClient } = await import("@kvcluster/client/store-client");
   // Each command limits its own concurrency, and kv bench needs a connection for each client.
-  const limits = { connectionsPerEndpointMax: 1_000, ...options.limits };
+  const limits = { connectionsInitial: 1_000, connectionsPerEndpointMax: 1_000, ...options.limits };
   return new KVStoreClient({ ...options, limits });
 }
 

@@ -212,7 +212,7 @@ export class KVStoreClient implements AsyncDisposable {
       callOptions,
     );
     const effectOf = ({ revision }: PutResponse) => ({ revision, hasChanged: true });
-    return await this.#requester.writes.track(sent.then(decodePut), effectOf);
+    return await this.#requester.writes.track(sent.then(decodePut), effectOf, key);
   }
 
   /**
@@ -274,7 +274,7 @@ export class KVStoreClient implements AsyncDisposable {
       },
       callOptions,
     );
-    return await this.#requester.writes.track(sent.then(decodeDelete), effectOfDelete);
+    return await this.#requester.writes.track(sent.then(decodeDelete), effectOfDelete, key);
   }
 
   /**
@@ -494,7 +494,7 @@ export class KVStoreClient implements AsyncDisposable {
     const callOptions = callOptionsOf(options, incrementChecks);
     const { timeoutMs } = this.#limits;
     const all = { timeoutMs, ...callOptions, ...checkExpiry(options) };
-    return await this.#counters.increment(toKey(key), options.by ?? 1, all);
+    return await this.#counters.increment(Uint8Array.from(toKey(key)), options.by ?? 1, all);
   }
 
   /**
@@ -645,10 +645,10 @@ export class KVStoreClient implements AsyncDisposable {
   ): Promise<HttpResponse> {
     const { timeoutMs = this.#limits.timeoutMs } = callOptionsOf(options, {});
     const deadlineMs = performance.now() + timeoutMs;
-    const body = await encodeWithLeases(this.#requester, encode, options);
+    const encoded = await encodeWithLeases(this.#requester, encode, options);
     // Send every POST with an idempotency key, except a compaction, which the node would reject.
     const kind = path === "/v1/compact" ? "write" : "idempotentWrite";
-    const call = { kind, method: "POST", path, headers: jsonHeaders, body } as const;
+    const call = { kind, method: "POST", path, headers: jsonHeaders, ...encoded } as const;
     const remainingMs = Math.max(1, deadlineMs - performance.now());
     return await this.#requester.send(call, { ...options, timeoutMs: remainingMs });
   }

@@ -18,7 +18,7 @@ import type { HttpResponse } from "./http/transport.ts";
 import type { CallOptions } from "./options.ts";
 import { effectOfDelete } from "./own-writes.ts";
 import { pause } from "./pause.ts";
-import type { Requester } from "./requester.ts";
+import type { Call, Requester } from "./requester.ts";
 import { checkExpiry, type EncodeLease, jsonBody, jsonHeaders } from "./requests.ts";
 
 const idRule: Check = (id) =>
@@ -313,7 +313,7 @@ export async function encodeWithLeases(
   requester: Requester,
   encode: (leaseOf: EncodeLease) => Uint8Array,
   options: CallOptions,
-): Promise<Uint8Array> {
+): Promise<Pick<Call, "body" | "isContinued">> {
   const leases = new Map<number, string>();
   const leaseOf: EncodeLease = (put) => {
     const { ttlMs, ...rest } = checkExpiry(put);
@@ -323,11 +323,11 @@ export async function encodeWithLeases(
     return { lease };
   };
   const body = encode(leaseOf);
-  if (leases.size === 0) return body;
+  if (leases.size === 0) return { body };
   await Promise.all(
     Array.from(leases.keys(), async (ttlMs) => {
       leases.set(ttlMs, (await grantLease(requester, { ...options, ttlMs })).id);
     }),
   );
-  return encode(leaseOf);
+  return { body: encode(leaseOf), isContinued: true };
 }

@@ -35,6 +35,8 @@ export interface ClientLimits {
   readonly retryBudgetRatio: number;
   /** Maximum concurrent calls. More are rejected with OVERLOADED. */
   readonly callsMax: number;
+  /** The connections that a burst of calls shares. It gets more only while responses are slow. */
+  readonly connectionsInitial: number;
   /**
    * Maximum connections to one endpoint, for which further calls wait. Renewals of leases have as
    * many again, and each watch has its own.
@@ -63,7 +65,8 @@ export const defaultClientLimits: ClientLimits = {
   retryBudgetMax: 100,
   retryBudgetRatio: 0.2,
   callsMax: 10_000,
-  connectionsPerEndpointMax: 32,
+  connectionsInitial: 32,
+  connectionsPerEndpointMax: 256,
   connectTimeoutMs: 2_000,
   idleTimeoutMs: 20_000,
   responseBytesMax: 67_108_864,

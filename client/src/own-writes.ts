@@ -3,6 +3,7 @@
  * write can reach the store first. Making it wait instead would let one failing watch stop all
  * writes.
  */
+import { type Bytes, toBytes } from "./entries.ts";
 
 /** What an acknowledged write did. */
 export interface WriteEffect {
@@ -14,14 +15,18 @@ export interface WriteEffect {
 
 interface Recording {
   first: number;
+  readonly isWatched: (key: Uint8Array) => boolean;
   readonly pending: Set<Promise<void>>;
 }
 
 export class OwnWrites {
   readonly #recordings = new Set<Recording>();
 
-  /** Reports a write that has just begun, and returns it. */
-  track<T>(write: Promise<T>, effectOf: (result: T) => WriteEffect): Promise<T> {
+  /**
+   * Reports a write that has just begun, and returns it.
+   * @param key the only key that it can change, if that is known
+   */
+  track<T>(write: Promise<T>, effectOf: (result: T) => WriteEffect, key?: Bytes): Promise<T> {
     for (const recording of this.#recordings) {
       const note = (result: T): void => {
         const { revision, hasChanged } = effectOf(result);
@@ -32,18 +37,18 @@ export class OwnWrites {
         // The write's caller gets its error.
         .then(note, () => undefined)
         .finally(() => recording.pending.delete(ended));
-      recording.pending.add(ended);
+      if (key === undefined || recording.isWatched(toBytes(key))) recording.pending.add(ended);
     }
     return write;
   }
 
   /**
    * Records the writes that begin from now on.
-   * @returns a function that stops recording. Once these writes have ended, it resolves with the
+   * @returns a function that stops recording. Once those that matter have ended, it resolves with the
    *   first revision that is one of them or follows one, or with Infinity.
    */
-  record(): () => Promise<number> {
-    const recording: Recording = { first: Number.POSITIVE_INFINITY, pending: new Set() };
+  record(isWatched: Recording["isWatched"]): () => Promise<number> {
+    const recording: Recording = { first: Number.POSITIVE_INFINITY, isWatched, pending: new Set() };
     this.#recordings.add(recording);
     return async () => {
       this.#recordings.delete(recording);

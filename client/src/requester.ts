@@ -31,6 +31,7 @@ import { OwnWrites } from "./own-writes.ts";
 import { pause } from "./pause.ts";
 import { isAboutCluster, type Picked, type Picker } from "./picking/picker.ts";
 import { backoffMs, judge, type RequestKind, RetryBudget } from "./picking/retry-policy.ts";
+import { Slots } from "./slots.ts";
 import { traceHeaders } from "./trace-context.ts";
 
 export interface Call {
@@ -47,6 +48,8 @@ export interface Call {
   readonly isLong?: boolean;
   /** Whether the call renews a lease. It has its own connections and is exempt from `callsMax`. */
   readonly isUrgent?: boolean;
+  /** Whether the call follows one that has already waited for a connection. */
+  readonly isContinued?: boolean;
   /** Whether the call is a login, which needs no token and is exempt from `callsMax`. */
   readonly isLogin?: boolean;
   /** Statuses other than 2xx that aren't errors, such as 304, or 404 for a missing key. */
@@ -92,6 +95,7 @@ const LAST_WRITE_MS = 20;
 export class Requester {
   readonly writes: OwnWrites = new OwnWrites();
   readonly #parts: RequesterOptions;
+  readonly #slots: Slots;
   readonly #budget: RetryBudget;
   /** The budget for retries that wait for a shard, so that they can't use up those of others. */
   readonly #shardBudget: RetryBudget;
@@ -100,7 +104,10 @@ export class Requester {
   #clusterId: string | null = null;
 
   constructor(parts: RequesterOptions) {
+    const { limits, picker, transport } = parts;
+    const slotsMax = transport.requestsMax ?? limits.connectionsPerEndpointMax * picker.urls.length;
     this.#parts = parts;
+    this.#slots = new Slots(limits.connectionsInitial, slotsMax);
     this.#budget = new RetryBudget(parts.limits);
     this.#shardBudget = new RetryBudget(parts.limits);
   }
@@ -171,7 +178,7 @@ export class Requester {
 
   async #run(state: CallState): Promise<HttpResponse> {
     for (;;) {
-      const step = await this.#attempt(state);
+      const step = await this.#attemptInTurn(state);
       if (step.type === "response") return step.response;
       await pause(step.afterMs, state.signal);
       // If the call ends between two attempts, its error is based on the last failure.
@@ -186,6 +193,19 @@ export class Requester {
     if (isCaller) return new KVClientError("ABORTED", { message: "aborted by the caller" });
     const message = `${describeCall(state.call)}: the deadline passed`;
     return state.lastError ?? new KVClientError("DEADLINE_EXCEEDED", { message, retryable: true });
+  }
+
+  async #attemptInTurn(state: CallState): Promise<Step> {
+    const { call, signal, attempts } = state;
+    // The calls that have the slots may be waiting for a login.
+    if (call.isUrgent || call.isLogin) return await this.#attempt(state);
+    const hasSlot = await this.#slots.take(signal, attempts > 0 || call.isContinued === true);
+    if (!hasSlot) throw this.#endedBetweenAttempts(state);
+    try {
+      return await this.#attempt(state);
+    } finally {
+      this.#slots.release();
+    }
   }
 
   /** Makes one attempt. Returns a response or a decision to retry, or throws the call's error. */

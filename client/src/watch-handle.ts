@@ -14,6 +14,10 @@ export interface Watch
 
 type Changes = Awaited<Watch>;
 
+function ended(): KVClientError {
+  return new KVClientError("ABORTED", { message: "the watch ended before it was created" });
+}
+
 /**
  * Starts a watch.
  * @param open returns a generator whose first item says that the watch exists
@@ -53,7 +57,7 @@ export function startWatch(open: (control: WatchControl) => Changes, timeoutMs: 
     ...changes,
     then: (resolve, reject) =>
       unlessAborted(created, AbortSignal.timeout(Math.ceil(timeoutMs)), giveUp)
-        .then(() => changes)
+        .then(({ done }) => (done ? Promise.reject(ended()) : changes))
         .then(resolve, reject),
   };
 }

@@ -36,6 +36,7 @@ import { pause, unlessAborted } from "./pause.ts";
 import type { Picker } from "./picking/picker.ts";
 import { backoffMs } from "./picking/retry-policy.ts";
 import type { KeyRange } from "./requests.ts";
+import { compareBytes } from "./tasks/compare-bytes.ts";
 import { traceHeaders } from "./trace-context.ts";
 
 /** Options of `watch`: a key or a range. Without either, all keys are watched. */
@@ -88,16 +89,16 @@ export function resumeAfter({
 }
 
 /** A put or a delete of one key. */
-export interface KeyChange {
-  readonly type: "put" | "delete";
+export type KeyChange = (
+  | { readonly type: "put"; readonly entry: Entry }
+  | { readonly type: "delete"; readonly entry: null }
+) & {
   readonly key: Uint8Array;
-  /** The new entry, or null for a delete. */
-  readonly entry: Entry | null;
   /** Whether the put created the key. */
   readonly created: boolean;
   /** The previous entry. null if it wasn't requested, didn't exist or is compacted. */
   readonly previous: Entry | null;
-}
+};
 
 /** The matching changes of one revision. */
 export interface RevisionChanges {
@@ -143,6 +144,19 @@ function pathOf(options: WatchOptions): string {
   return `/v1/watch?${parts.join("&")}`;
 }
 
+function isWatched(
+  { key: only, prefix = "", start = "", end = "" }: WatchOptions,
+  key: Uint8Array,
+): boolean {
+  if (only !== undefined) return compareBytes(key, toBytes(only)) === 0;
+  const head = toBytes(prefix);
+  if (compareBytes(key.subarray(0, head.length), head) !== 0) return false;
+  return (
+    compareBytes(key, toBytes(start)) >= 0 &&
+    (end.length === 0 || compareBytes(key, toBytes(end)) < 0)
+  );
+}
+
 /** Yields one item without changes once the watch exists, and then its changes. */
 export async function* watchChanges(
   parts: WatchParts,
@@ -164,7 +178,8 @@ export async function* watchChanges(
     ...(callerSignal === undefined ? [] : [callerSignal]),
   ];
   const signal = AbortSignal.any(signals);
-  const firstOwn = revision === undefined ? parts.writes.record() : null;
+  const firstOwn =
+    revision === undefined ? parts.writes.record((key) => isWatched(rest, key)) : null;
   const position = { from: revision ?? null, until, clusterId, failures: 0, isCreated: false };
   try {
     yield* resume({ ...parts, signal, onStatus, firstOwn }, path, position);
@@ -359,9 +374,8 @@ function toRevision({ name, data }: ServerEvent, endpoint: string): RevisionChan
 function toChange(change: WatchedRevision["changes"][number]): KeyChange {
   const { type, key, keyBase64, created = false, previous } = change;
   return {
-    type,
+    ...(type === "put" ? { type, entry: entryOf(change) } : { type, entry: null }),
     key: keyBase64 === undefined ? toBytes(key ?? "") : fromBase64(keyBase64),
-    entry: type === "put" ? entryOf(change) : null,
     created,
     previous: previous === undefined ? null : entryOf(previous),
   };

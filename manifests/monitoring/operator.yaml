@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 431c535e00bbe2990304f146dba5c0e0
+# chart 637b09327a233fb4d9945b8d11d3a08f
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -24,7 +24,7 @@ export function needsErrorEvent(
   code: ErrorCode,
 ): boolean {
   return (
-    request.headers["accept"] === "text/event-stream" &&
+    String(request.headers["accept"]).startsWith("text/event-stream") &&
     request.url?.split("?")[0] === "/v1/watch" &&
     errorInfo(code).retryable
   );

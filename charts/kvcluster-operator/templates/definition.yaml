@@ -1861,6 +1861,7 @@ spec:
                     cors:
                       type: object
                       description: Access from browsers (Cross-Origin Resource Sharing).
+                      nullable: true
                       properties:
                         origins:
                           type: array

@@ -5,7 +5,7 @@
  */
 import { type Check, type Checks, invalidArgument } from "../argument-checks.ts";
 import { toBase64 } from "../encoding.ts";
-import { KVClientError } from "../errors.ts";
+import { KVClientError, UnknownOutcomeError } from "../errors.ts";
 import type { CallOptions } from "../options.ts";
 import { pause, unlessAborted } from "../pause.ts";
 import { checkExpiry, type Expiry, expiryChecks } from "../requests.ts";
@@ -24,12 +24,16 @@ export const incrementChecks: Checks<IncrementOptions> = { by: wholeRule, ...exp
 const PAUSE_MS_MAX = 50;
 
 type GroupOptions = Omit<IncrementOptions, "by"> & { readonly timeoutMs: number };
-const sharedOptions = ["lease", "ttlMs", "signal", "timeoutMs"] as const;
+const sharedOptions = ["lease", "ttlMs", "timeoutMs"] as const;
 
 /** Increments that share one write. They have the deadline of the first. */
 interface Group {
   readonly options: GroupOptions;
-  readonly amounts: number[];
+  /** Null for a caller that has left. */
+  readonly amounts: (number | null)[];
+  /** Aborted once all callers have left. */
+  readonly stop: AbortController;
+  isWriting: boolean;
   /** Whether more increments can join. */
   isOpen: boolean;
 }
@@ -42,10 +46,10 @@ interface QueuedGroup {
 }
 
 /** Returns the counter after each amount. An amount that gives no safe integer is skipped: null. */
-function addAll(text: string, amounts: readonly number[]): (number | null)[] {
+function addAll(text: string, amounts: readonly (number | null)[]): (number | null)[] {
   let sum = /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
   return amounts.map((by) => {
-    if (!Number.isSafeInteger(sum) || !Number.isSafeInteger(sum + by)) return null;
+    if (by === null || !Number.isSafeInteger(sum) || !Number.isSafeInteger(sum + by)) return null;
     sum += by;
     return sum;
   });
@@ -72,7 +76,15 @@ export class Counters {
   async increment(key: Uint8Array, by: number, options: GroupOptions): Promise<number> {
     const { group, sums } = this.#groupFor(key, options);
     const at = group.amounts.push(by) - 1;
-    const sum = (await sums)[at] ?? null;
+    const leave = (): KVClientError => {
+      group.amounts[at] = null;
+      if (group.amounts.every((one) => one === null)) group.stop.abort();
+      const details = { message: "aborted by the caller" };
+      return group.isWriting
+        ? new UnknownOutcomeError(details)
+        : new KVClientError("ABORTED", details);
+    };
+    const sum = (await unlessAborted(sums, options.signal, leave))[at] ?? null;
     if (sum !== null) return sum;
     throw invalidArgument(`can't add ${by}: the key must have a whole number below 2^53`);
   }
@@ -81,8 +93,14 @@ export class Counters {
     const id = toBase64(key);
     const last = this.#queues.get(id);
     const isAlike = sharedOptions.every((name) => last?.group.options[name] === options[name]);
-    if (last?.group.isOpen && isAlike) return last;
-    const group: Group = { options, amounts: [], isOpen: true };
+    if (last?.group.isOpen && !last.group.stop.signal.aborted && isAlike) return last;
+    const group: Group = {
+      options,
+      amounts: [],
+      stop: new AbortController(),
+      isWriting: false,
+      isOpen: true,
+    };
     const sums = this.#write(key, group, last?.ended ?? Promise.resolve());
     const ended = Promise.allSettled([last?.ended, sums]).then(() => {
       if (this.#queues.get(id)?.group === group) this.#queues.delete(id);
@@ -93,11 +111,9 @@ export class Counters {
   }
 
   async #write(key: Uint8Array, group: Group, turn: Promise<void>): QueuedGroup["sums"] {
-    const { timeoutMs, signal = new AbortController().signal } = group.options;
+    const [{ timeoutMs }, { signal }] = [group.options, group.stop];
     const deadlineMs = performance.now() + timeoutMs;
-    const aborted = () => new KVClientError("ABORTED", { message: "aborted by the caller" });
-    const inTime = unlessAborted(turn, AbortSignal.timeout(Math.ceil(timeoutMs)), expired);
-    await unlessAborted(inTime, signal, aborted).finally(() => {
+    await unlessAborted(turn, AbortSignal.timeout(Math.ceil(timeoutMs)), expired).finally(() => {
       group.isOpen = false;
     });
     const call = (): CallOptions => {
@@ -114,8 +130,10 @@ export class Counters {
       const isKept = expiry.ttlMs === undefined && (expiry.lease ?? "kept") === "kept";
       const kept = entry?.lease ? { lease: "kept" } : {};
       const change = { value: String(total), ...(isKept ? kept : expiry), ...call() };
+      group.isWriting = true;
       const { type } = await this.#store.compareAndSet(key, entry?.modRevision ?? null, change);
       if (type === "set") return sums;
+      group.isWriting = false;
       await pause(Math.random() * PAUSE_MS_MAX, signal);
     }
   }

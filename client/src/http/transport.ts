@@ -67,6 +67,8 @@ export interface ConnectionSettings {
 
 /** A pool of connections. It never retries. */
 export interface Transport {
+  /** Maximum requests in flight, if the runtime limits them. */
+  readonly requestsMax?: number;
   /** Sends a request and collects its response. The promise always resolves. */
   exchange(request: ExchangeRequest): Promise<ExchangeOutcome>;
   /** Opens a stream. */

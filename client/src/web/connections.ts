@@ -15,6 +15,9 @@ import type {
 /** A cached response wouldn't be linearizable, and a node never redirects. */
 const fetchOptions = { cache: "no-store", redirect: "error" } as const;
 
+/** Half of a browser's connections to an address. Watches and renewals need the others. */
+const REQUESTS_MAX = 3;
+
 /** Wraps each read of a body. */
 type Guard = <T>(read: Promise<T>) => Promise<T>;
 
@@ -94,5 +97,5 @@ export function createTransport(
   if (Object.keys(tls).length > 0 || connect !== undefined) {
     throw invalidArgument("a browser manages its connections: remove `tls` and `connect`");
   }
-  return { exchange, open, destroy: () => Promise.resolve() };
+  return { requestsMax: REQUESTS_MAX, exchange, open, destroy: () => Promise.resolve() };
 }

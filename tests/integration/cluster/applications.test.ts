@@ -115,7 +115,9 @@ test(
   onShared(async (cluster, t) => {
     await using store = clientOf(cluster, () => null);
     const attempts = t.mock.method(store, "compareAndSet").mock;
-    const all = Array.from({ length: 500 }, () => store.increment("count"));
+    const all = Array.from({ length: 500 }, () =>
+      store.increment("count", { signal: new AbortController().signal }),
+    );
     const tooLarge = store.increment("count", { by: Number.MAX_SAFE_INTEGER });
     const aborted = store.increment("count", { signal: AbortSignal.abort() });
     for (let n = 0; n < 10; n += 1) all.push(store.increment("count", { timeoutMs: 60_000 + n }));
@@ -130,14 +132,14 @@ test(
 );
 
 test(
-  "a burst of calls shares a few connections",
+  "a burst of calls shares a bounded pool of connections",
   DEADLINE,
   onShared(async (cluster, t) => {
     const opened = t.mock.fn();
     await using store = clientOf(cluster, opened);
     const options = { timeoutMs: 60_000 };
     await Promise.all(Array.from({ length: 1000 }, (_, n) => store.set(`burst/${n}`, "", options)));
-    assert.ok(opened.mock.callCount() <= 32, `${opened.mock.callCount()} connections`);
+    assert.ok(opened.mock.callCount() <= 256, `${opened.mock.callCount()} connections`);
   }),
 );
 

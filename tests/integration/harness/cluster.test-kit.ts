@@ -298,7 +298,7 @@ export class TestCluster {
       ...(ca === undefined ? {} : { tls: { ca } }),
       ...options,
       // One client stands for many applications.
-      limits: { connectionsPerEndpointMax: 256, ...options.limits },
+      limits: { connectionsInitial: 10_000, ...options.limits },
       auth: { secretFile: this.secrets.tokenSecret, user, grants: everything },
     });
     this.#clients.push(client);

@@ -73,7 +73,7 @@ test("the declarations compile with --strict, with and without Node's types", as
   const code = `import { KVStoreClient } from "@kvcluster/client";
     export async function main() {
       await using store = new KVStoreClient({ endpoints: "http://a:1" });
-      for await (const { revision } of await store.watch()) revision.toFixed();
+      for await (const { changes: [one] } of await store.watch()) if (one.type === "put") one.entry.text();
       // @ts-expect-error
       const wrong: number[] = (await store.cluster()).members.map((member) => member.name);
     }`;
