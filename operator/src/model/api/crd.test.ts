@@ -60,5 +60,5 @@ test("a change to the CRD's schema fails this test until its hash and schema ver
   const reported =
     "The schema changed. If a release has had the former one, raise SCHEMA_VERSION in " +
     "crd.ts; then put the new pair here, so that operators reject the older CRD.";
-  assert.deepEqual([SCHEMA_VERSION, digest], [2, "6cb5fb9b57bd2b7a"], reported);
+  assert.deepEqual([SCHEMA_VERSION, digest], [2, "eceb41d43f7993ca"], reported);
 });

@@ -168,7 +168,7 @@ export const settingsSchema = Type.Object(
             ),
           ),
         },
-        { description: "Access from browsers (Cross-Origin Resource Sharing).", nullable: true },
+        { description: "Access from browsers (Cross-Origin Resource Sharing).", ...emptiable },
       ),
     ),
     monitoring: Type.Optional(
