@@ -44,6 +44,8 @@ test("every function of the native add-on rejects arguments of the wrong type", 
     const hasNoParameters = name === "shrinkHeap" || name === "trim";
     if (hasNoParameters) continue;
     for (const wrong of [undefined, null, "text", {}, 1, -1n]) {
+      // Its only parameter is a number.
+      if (name === "countBlocks" && wrong === 1) continue;
       assert.throws(() => call(wrong, wrong, wrong, wrong), Error, name);
     }
   }

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { type Connect, KVStoreClient } from "@kvcluster/client";
-import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import {
+  DEADLINE,
+  onCluster,
+  shareCluster,
+  type TestCluster,
+} from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const origin = "https://shop.example";
@@ -95,18 +100,21 @@ test(
 test(
   "an EventSource gets a temporary rejection as an event, and a final one as a status",
   DEADLINE,
-  onShared(async (cluster) => {
-    const blank = await cluster.addProcess();
-    await cluster.responses(blank);
-    const { clientAddress } = blank;
-    const [authorization, accept] = [`Bearer ${cluster.token("shop")}`, "text/event-stream"];
-    assert.match(await firstEvent(clientAddress, { authorization }), /^503 /);
-    assert.match(
-      await firstEvent(clientAddress, { authorization, accept }),
-      /^200 retry: 1000\nevent: error\ndata: .*"NOT_BOOTSTRAPPED".*\n\n$/,
-    );
-    assert.match(await firstEvent(clientAddress, { accept }), /^401 /);
-  }),
+  onCluster(
+    async (cluster) => {
+      const blank = await cluster.addProcess();
+      await cluster.responses(blank);
+      const { clientAddress } = blank;
+      const [authorization, accept] = [`Bearer ${cluster.token("shop")}`, "text/event-stream"];
+      assert.match(await firstEvent(clientAddress, { authorization }), /^503 /);
+      assert.match(
+        await firstEvent(clientAddress, { authorization, accept }),
+        /^200 retry: 1000\nevent: error\ndata: .*"NOT_BOOTSTRAPPED".*\n\n$/,
+      );
+      assert.match(await firstEvent(clientAddress, { accept }), /^401 /);
+    },
+    { nodes: 1 },
+  ),
 );
 
 test(
