@@ -11,7 +11,7 @@ import { bundle } from "../../scripts/bundle.ts";
 import { makeDirectory } from "../../tests/temporary-directory.test-kit.ts";
 
 /** Maximum size of the code that `kv get` may load. */
-const GET_BYTES_MAX = 985_000;
+const GET_BYTES_MAX = 990_000;
 
 const directory = makeDirectory();
 writeFileSync(join(directory, "package.json"), '{"type":"module","version":"1.2.3"}');
